@@ -94,7 +94,8 @@ func (a *attester) run(ctx context.Context) {
 		if err != nil {
 			if ctx.Err() == nil && lastReported != err.Error() {
 				lastReported = err.Error()
-				a.log.Warn("cannot prove releases to nodes yet; retrying", "error", err)
+				a.log.Warn("cannot yet get the signed log head that nodes need to verify releases; retrying",
+					"error", err)
 			}
 			pause.For(ctx, attestRetry)
 			continue

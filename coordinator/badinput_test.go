@@ -575,7 +575,7 @@ func TestBadJobs(t *testing.T) {
 			{func(s job) { s.Name = "" }, `job name "": expected 1 to 63 characters from`},
 			{func(s job) { s.Name = "../job" }, `job name "../job": expected 1 to 63 characters from`},
 			{func(s job) { s.Model = "A" }, `model name "A": expected 1 to 63 characters from`},
-			{func(s job) { s.Schema = nil }, "job job: expected either a schema, or examples"},
+			{func(s job) { s.Schema = nil }, "job job: expected either a schema or an examples"},
 			{func(s job) { s.Schema = []byte(`{"name":"toy","colour":"red"}`) }, "colour"},
 			{func(s job) { s.Algorithm = nil }, "job job: hidden: number of layers is 0; expected 1 to 8"},
 			{func(s job) { s.Algorithm = []byte("{") }, "job job: algorithm must be valid JSON"},

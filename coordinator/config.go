@@ -239,8 +239,8 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	if err := seal.KeyLost(keys, dir, identityFile, joiningFile, cluster.LogFile, "snapshots/*",
 		"blobs/*",
 		"keys/epoch*.key"); err != nil {
-		return nil, fmt.Errorf("%w: this coordinator's identity, log and models are lost unless you "+
-			"restore a copy of %s; otherwise %s", err, keys, cluster.RejoinHint)
+		return nil, fmt.Errorf("%w: this coordinator's identity, log and models cannot be decrypted; "+
+			"restore a copy of %s, or, if you have no copy, %s", err, keys, cluster.RejoinHint)
 	}
 	if d.Keys != nil {
 		return d.Keys(keys)

@@ -53,6 +53,6 @@ func TestStatusNamesNodesThatWithholdEvaluations(t *testing.T) {
 		}
 		f.begin(maskedJob(t, 1, logistic))
 		f.finished()
-		says(t, strings.Join(f.jobStatus("job").Notes, " "), "n00, n01, n02 withheld theirs")
+		says(t, strings.Join(f.jobStatus("job").Notes, " "), "n00, n01, n02 declined to send one")
 	})
 }

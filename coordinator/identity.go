@@ -242,8 +242,8 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 	}
 	path := filepath.Join(cfg.Dir, cluster.LogFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("the Raft log %s is missing, including the record of this coordinator's "+
-			"votes, so the coordinator must not vote again: %s", path, cluster.RejoinHint)
+		return nil, fmt.Errorf("the Raft log %s is missing; this coordinator cannot safely vote "+
+			"without the record of its earlier votes: %s", path, cluster.RejoinHint)
 	}
 	cfg.Cluster, cfg.Voters, cfg.Officers = id.Cluster, id.Voters, id.Officers
 	deps.Root = root

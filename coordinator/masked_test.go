@@ -193,7 +193,8 @@ func TestGuardPinsSurviveANewcomer(t *testing.T) {
 		if g := job.Rounds[1].Masking.Groups[0]; g.Threshold != 4 || g.Colluders != 2 {
 			t.Errorf("the group is %v", g)
 		}
-		says(t, strings.Join(job.Notes, " "), "and n01, n02, n03 had none; import validation rows")
+		says(t, strings.Join(job.Notes, " "),
+			"but n01, n02, n03 sent no evaluation; import validation rows")
 		left := job.LeftOut
 		if len(left) != 2 || left[0].Node != "n05" || left[1].Node != "n04" {
 			t.Fatalf("left out: %v", left)

@@ -15,8 +15,8 @@ import (
 // addressMismatchError returns the error for a coordinator whose configured address differs from
 // its registered address and cannot be changed.
 func addressMismatchError(cfg Config, known string) error {
-	fix := "restore the old value of the address setting and put the new address in the listen " +
-		"setting, or remove the coordinator and join again"
+	fix := "either set address back to its old value and put the new address in the listen setting, " +
+		"or remove the coordinator and join again"
 	if cfg.MayMove {
 		fix = "a coordinator can change its address only if it is the federation's only coordinator"
 	}

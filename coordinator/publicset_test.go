@@ -147,7 +147,7 @@ func TestPublicRowsThatAreRefused(t *testing.T) {
 			{fedavg.Settings{}, publicCSV, "neither the strategy nor the robust rule uses public rows"},
 			{trust, "x,y\n", "public: the file has no rows"},
 			{trust, "x,y\n0.5,true\nmany,true\n", `public:3: column x: "many" is not a number`},
-			{six, publicCSV, "root is 6, but the file in public has only 5 rows"},
+			{six, publicCSV, "root is 6, but the file of public rows has only 5 rows"},
 			{trust, "", "set public to a file of rows"},
 		} {
 			_, err := f.operators().SubmitJob(f.ctx(),

@@ -97,8 +97,8 @@ func (u *blobKeeper) collectGarbage(ctx context.Context) {
 			u.log.Warn("cannot delete unused blobs", "error", err)
 		}
 		if legacyJob != lastReported && legacyJob != "" {
-			u.log.Info("no models are being deleted, because a job created by an older version of choir "+
-				"keeps all models",
+			u.log.Info("old models are not being deleted, because a job from an older version of choir is "+
+				"set to keep all models",
 				"job", legacyJob, "cure", "choir job keep "+legacyJob+" --models 8")
 		}
 		lastReported = legacyJob

@@ -85,8 +85,8 @@ func (c operatorsService) resignation(
 ) ([]byte, error) {
 	if !protocol.RosterChain.In(s.Speaks()) {
 		if len(s.Coordinators)-1 < s.Majority() {
-			return nil, errors.New("nodes would not accept the remaining coordinator on its own; first " +
-				"upgrade both coordinators, or add a third one")
+			return nil, errors.New("nodes would not trust a roster signed only by the remaining " +
+				"coordinator; first upgrade both coordinators, or add a third one")
 		}
 		return nil, nil
 	}
@@ -94,9 +94,9 @@ func (c operatorsService) resignation(
 		return signature, nil
 	}
 	if stay := c.responsiveVoters(ctx, s, leaving); stay < s.Majority() {
-		return nil, fmt.Errorf("the coordinator has not signed the next roster, and nodes would not "+
-			"accept a roster signed by only %d of %d coordinators; start the coordinators that are down, "+
-			"and try again",
+		return nil, fmt.Errorf("the coordinator to be removed has not signed the next roster, and "+
+			"nodes would not accept a roster signed by only %d of %d coordinators; start the coordinators "+
+			"that are down, and try again",
 			stay, len(s.Coordinators))
 	}
 	return nil, nil

@@ -31,8 +31,8 @@ func newRunMetrics(s func() *state.State, now func() time.Time) *runMetrics {
 			"Number of consecutive failed runs of each recurring job, for at most 100 jobs.",
 			[]string{"name"}, nil),
 		overdue: prometheus.NewDesc("choir_coordinator_job_overdue_seconds",
-			"Seconds for which a run has been due without producing an evaluated model, for at most 100 "+
-				"recurring jobs; 0 while the job is paused.", []string{"name"}, nil),
+			"Seconds by which each recurring job is overdue in producing an evaluated model; 0 while the "+
+				"job is paused. Reported for at most 100 jobs.", []string{"name"}, nil),
 		age: prometheus.NewDesc("choir_coordinator_release_age_seconds",
 			"Seconds since a recurring job published the newest release of each model, for at most "+
 				"100 models.",

@@ -47,7 +47,8 @@ func (c headsService) Prove(
 ) (*choirv1.ProveHeadReply, error) {
 	if len(req.Sizes) > maxPrefixes || slices.Contains(req.Sizes, 0) {
 		return nil, status.Errorf(codes.InvalidArgument,
-			"prove head: expected at most %d sizes, each greater than 0", maxPrefixes)
+			"prove head: invalid list of log sizes; expected at most %d sizes, each greater than 0",
+			maxPrefixes)
 	}
 	s, h, err := c.coveringHead(ctx, req)
 	if err != nil {

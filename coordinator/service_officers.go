@@ -40,7 +40,7 @@ func (c officersService) Decide(
 	d, ok := record.(*audit.Decision)
 	if err != nil || !ok || d.Officer != caller(ctx).Name || !bytes.Equal(d.Key, caller(ctx).Key) {
 		return nil, status.Error(codes.InvalidArgument,
-			"decide: expected a decision that contains the caller's name and key")
+			"decide: the record is not a valid decision, or its officer name and key are not the caller's")
 	}
 	before := c.replica.State()
 	if d.Job != "" && before.Jobs[d.Job] == nil {

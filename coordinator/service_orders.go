@@ -40,7 +40,7 @@ func (c ordersService) Give(
 	if err != nil || !ok || len(o.Chain) == 0 ||
 		!bytes.Equal(o.Chain[0], caller(ctx).Certificate.Raw) {
 		return nil, status.Error(codes.InvalidArgument,
-			"submit order: expected an order that contains the caller's certificate")
+			"submit order: the record is not a valid order, or its certificate is not the caller's")
 	}
 	if err := c.keepSecret(ctx, o, req.Secret); err != nil {
 		return nil, err
@@ -83,7 +83,8 @@ func (c ordersService) keepSecret(ctx context.Context, o *audit.Order, secret []
 	}
 	if len(secret) == 0 || len(secret) > maxSecretBytes || blob.ID(secret) != o.Secret {
 		return status.Errorf(codes.InvalidArgument,
-			"submit order: expected a secret of at most %d bytes that matches the digest in the order",
+			"submit order: invalid customer id (the order's secret); it must have at most %d bytes and "+
+				"match the digest in the order",
 			maxSecretBytes)
 	}
 	if _, err := c.rounds.StoreBlob(ctx, secret); err != nil {

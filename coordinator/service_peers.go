@@ -62,8 +62,8 @@ func checkProposal(who seal.Identity, cluster string, command []byte) error {
 		k := b.AnnounceEpoch.GetKey()
 		if k.GetCoordinator() != who.Name || !seal.VerifyEpochKey(who.Key, cluster, who.Name,
 			k.GetEpoch(), k.GetRecipient(), k.GetSignature()) {
-			return fmt.Errorf("coordinator %s announced an epoch key for %q without a valid signature "+
-				"of its own", who.Name,
+			return fmt.Errorf("coordinator %s announced an invalid epoch key for %q; a coordinator may "+
+				"announce only its own key, and must sign it", who.Name,
 				k.GetCoordinator())
 		}
 	case *choirv1.Command_AcceptBatch:

@@ -37,9 +37,9 @@ func TestPeersSpeakForThemselves(t *testing.T) {
 			cmd  *choirv1.Command
 			says string
 		}{
-			{"another's epoch key", announce(signed(leader)), "without a valid signature of its own"},
+			{"another's epoch key", announce(signed(leader)), "announced an invalid epoch key"},
 			{"an epoch key signed for another epoch", announce(signed(other)),
-				"without a valid signature of its own"},
+				"announced an invalid epoch key"},
 			{"another's batch",
 				&choirv1.Command{Body: &choirv1.Command_AcceptBatch{AcceptBatch: &choirv1.AcceptBatch{
 					Key: &choirv1.RoundKey{Job: "job", Round: 1, Attempt: 1}, Coordinator: leader,

@@ -25,8 +25,8 @@ func (c restorationsService) Restoration(
 	restored := c.replica.State().Restored
 	if n := len(restored.Numbers); n > 0 && req.Later >= restored.Numbers[n-1] &&
 		req.Later < audit.MaxRestores && c.laterRestore.CompareAndSwap(false, true) {
-		c.deps.Log.Warn("a node rejects this restore, because it has already seen another restore with "+
-			"the same or a higher number", "restore", restored.Numbers[n-1],
+		c.deps.Log.Warn("a node rejects the restored federation, because the node has already seen a "+
+			"restore with the same or a higher restore number", "restore", restored.Numbers[n-1],
 			"before", req.Later, "cure",
 			fmt.Sprintf("restore again into an empty directory, with --number %d", req.Later+1))
 	}

@@ -31,7 +31,8 @@ func (c successionsService) Succeed(
 	r, ok := record.(*audit.Succeeded)
 	if !ok || r.Node != caller(ctx).Name {
 		return nil, status.Error(codes.InvalidArgument,
-			"take over privacy budget: expected a succession record that names the caller")
+			"take over privacy budget: the record is not a valid succession record, or does not name the "+
+				"calling node as the successor")
 	}
 	s := c.replica.State()
 	switch {

@@ -80,7 +80,7 @@ func TestJobWaitsForReservedBudget(t *testing.T) {
 			n.answer("c1", tasks[i], 1)
 		}
 		f.eventually("the budget is spent, and it fails",
-			func() bool { return strings.Contains(shown().Reason, "0 of 2 nodes have some left") })
+			func() bool { return strings.Contains(shown().Reason, "0 of 2 nodes have budget left") })
 	})
 }
 

@@ -27,8 +27,8 @@ type Asynchronous interface {
 
 // ErrAsynchronous is returned by the Server method of an asynchronous strategy, which has no rounds
 // to combine.
-var ErrAsynchronous = errors.New("the strategy is asynchronous: it applies updates as they " +
-	"arrive and has no rounds to combine")
+var ErrAsynchronous = errors.New("cannot combine updates in a round: the strategy is " +
+	"asynchronous and applies updates as they arrive")
 
 // Arrival is the input and output of Asynchronous.Arrive. It summarises a full buffer of updates.
 type Arrival struct {
@@ -148,7 +148,8 @@ func (a *Algorithm) checkAsynchronous(s Asynchronous) error {
 	case needs.Vectors != 0 || needs.Scalars != 0 || needs.Memory != 0 || needs.State != 0 ||
 		needs.Shared != 0 || needs.Each:
 		return setting.Errorf("strategy",
-			": an asynchronous strategy may use only the delta of an update")
+			": an asynchronous strategy may use only the parameter changes (deltas) in updates, not extra "+
+				"vectors, scalars or state")
 	case s.Buffer() < 1 || s.Buffer() > MaxUpdates:
 		return setting.Errorf("strategy.buffer", " is %d; expected 1 to %d", s.Buffer(), MaxUpdates)
 	}

@@ -224,7 +224,7 @@ func TestAsynchronousCheck(t *testing.T) {
 		}
 		a.Rule, a.Strategy = nil, greedy{}
 		if err := a.Check(); err == nil ||
-			!strings.Contains(err.Error(), "only the delta of an update") {
+			!strings.Contains(err.Error(), "only the parameter changes") {
 			t.Error(err)
 		}
 	}

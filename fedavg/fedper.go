@@ -63,7 +63,8 @@ func (f FedPer) Local(l *Local) error {
 func (f FedPer) Check(a *Algorithm) error {
 	if a.Local.LogitAdjustment {
 		return setting.Errorf("local.logit_adjustment",
-			" cannot be used with fedper, whose personal layers should learn each node's class frequencies")
+			" cannot be used with fedper, because it would stop the personal layers from learning each "+
+				"node's class frequencies")
 	}
 	_, err := f.personalRanges(a.trainedNetwork())
 	return err
@@ -94,8 +95,8 @@ func (f FedPer) personalRanges(n *model.Network) ([]model.Range, error) {
 	}
 	if len(personal) == 0 || len(personal) == len(all) {
 		return nil, setting.Errorf("strategy",
-			": %d of the %d layers with parameters are personal, but 1 to %d must be; set personal_last, "+
-				"or set personal to some of these layers: %s",
+			": %d of the %d layers with parameters are personal; expected 1 to %d; set personal_last, or "+
+				"set personal to some of these layers: %s",
 			len(personal), len(all), len(all)-1, strings.Join(known, ", "))
 	}
 	return personal, nil

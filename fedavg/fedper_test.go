@@ -89,7 +89,7 @@ func TestFedPerRefusesLayers(t *testing.T) {
 		s    StrategySettings
 		want string
 	}{
-		{StrategySettings{}, "0 of the 3 layers with parameters are personal, but 1 to 2 must be"},
+		{StrategySettings{}, "0 of the 3 layers with parameters are personal; expected 1 to 2"},
 		{StrategySettings{PersonalLast: 3}, "3 of the 3 layers"},
 		{StrategySettings{PersonalLast: math.MaxInt32}, "3 of the 3 layers"},
 		{StrategySettings{PersonalLast: 1, Personal: []string{"layers.0", "layers.1"}},
@@ -110,8 +110,8 @@ func TestFedPerRefusesLogitAdjustment(t *testing.T) {
 	s := Settings{Architecture: model.Architecture{Name: "mlp"},
 		Local:    LocalSettings{LogitAdjustment: true},
 		Strategy: StrategySettings{Name: "fedper", PersonalLast: 1}}
-	const want = "local: logit_adjustment cannot be used with fedper, whose personal layers should " +
-		"learn each node's class frequencies"
+	const want = "local: logit_adjustment cannot be used with fedper, because it would stop the " +
+		"personal layers from learning each node's class frequencies"
 	if _, err := s.Algorithm([]int{2}, 2); err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}

@@ -84,8 +84,8 @@ func (f wireFormat) readTrailer(r *canon.Reader, version uint64, es []model.Eval
 		}
 	}
 	if versionFor(c, es) != version {
-		r.Fail("the encoding declares version %d, but the fields that this version adds are empty; "+
-			"expected an earlier version", version)
+		r.Fail("the encoding is not canonical: it declares version %d but uses none of that version's "+
+			"new fields; expected an earlier version", version)
 	}
 	return c
 }

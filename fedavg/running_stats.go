@@ -32,9 +32,9 @@ func (s *Settings) FitTo(e *model.External) error {
 	// least 1, the initial value of a variance.
 	case averages && grid.Range >= 1 && grid.Codec == "":
 	case s.Privacy.Clip != 0:
-		return setting.Errorf("privacy.clip", " requires the model's running statistics (as in "+
-			"BatchNorm) to be sent as part of the delta, but this strategy or compression would distort "+
-			"them there; remove one of these settings"+hint)
+		return setting.Errorf("privacy.clip", " cannot be combined with this strategy or compression: "+
+			"clipping sends the model's running statistics (as in BatchNorm) with the parameter changes, "+
+			"where they would be distorted; remove one of these settings"+hint)
 	default:
 		return setting.Errorf("strategy.name", " selects an asynchronous strategy, which would distort "+
 			"running statistics with these settings; choose a synchronous strategy"+hint)

@@ -190,7 +190,8 @@ func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 		}
 	}
 	if !fit {
-		r.Fail("the runs of a sparse vector do not match its length and values")
+		r.Fail("the run-length encoding of a sparse vector is inconsistent with the vector's length " +
+			"and values")
 	}
 	return int(length)
 }

@@ -45,7 +45,8 @@ func (f wireFormat) readSparse(r *canon.Reader, maxN int) []int32 {
 	}
 	runs, values := readInts[int32](r), f.readValues(r, maxN)
 	if !validRuns(int64(length), runs, values) {
-		r.Fail("the runs of a sparse vector do not match its length and values")
+		r.Fail("the run-length encoding of a sparse vector is inconsistent with the vector's length " +
+			"and values")
 	}
 	if r.Err() != nil {
 		return nil

@@ -30,7 +30,8 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 		return nil // the batch was proposed twice; count it only once
 	}
 	if r.Phase != PhaseOpen {
-		return fmt.Errorf("batch for round %d attempt %d of job %s, which is already %s: %w",
+		return fmt.Errorf("cannot accept a batch for round %d attempt %d of job %s, because the "+
+			"attempt is already %s: %w",
 			r.Number, r.Attempt, j.Name, r.Phase, ErrStale)
 	}
 	var twice, revoked []string
@@ -54,11 +55,13 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 		return &DuplicateError{Nodes: twice, Revoked: revoked}
 	}
 	if r.Full() {
-		return fmt.Errorf("batch for round %d attempt %d of job %s, which already has its %d updates: %w",
+		return fmt.Errorf("cannot accept a batch for round %d attempt %d of job %s, because the "+
+			"attempt already has its %d updates: %w",
 			r.Number, r.Attempt, j.Name, r.Goal, ErrStale)
 	}
 	if node := r.sharedUpdate(accepted); node != "" {
-		return fmt.Errorf("%w: the update of node %s is also counted for another node", ErrFormat, node)
+		return fmt.Errorf("%w: the update of node %s is identical to another node's update",
+			ErrFormat, node)
 	}
 	if r.Weight+batch.Weight > fedavg.MaxTotalWeight {
 		return fmt.Errorf("batch of weight %d: %w", batch.Weight, fedavg.ErrTooMuch)

@@ -44,7 +44,7 @@ func CheckSpec(s *choirv1.JobSpec) error {
 		return err
 	}
 	if n := SpecNeeds(s); protocol.Of(s.Protocol) < n {
-		return fieldError(s, "protocol", " is %d, but this job requires nodes with protocol %d",
+		return fieldError(s, "protocol", " is %d, but this job requires nodes with protocol version %d",
 			protocol.Of(s.Protocol), n)
 	}
 	return checkVariantSettings(s)
@@ -195,7 +195,8 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 		return fieldError(s, "goal", " %d is below minimum_cohort %d", s.Goal, s.MinimumCohort)
 	}
 	if s.Goal == 0 && s.OverSelectionPercent > 0 {
-		return fieldError(s, "over_selection_percent", " is %d, but goal 0 already invites every node",
+		return fieldError(s, "over_selection_percent",
+			" is %d, but has no effect when goal is 0, because every node is already invited",
 			s.OverSelectionPercent)
 	}
 	if err := checkWhere(s.Where); err != nil {
@@ -251,12 +252,12 @@ func checkReleaseSettings(s *choirv1.JobSpec) error {
 			"1000000 rounds",
 			time.Duration(min(s.EveryMs, 1<<40))*time.Millisecond, s.EveryRounds)
 	case s.Unseen != "" && s.Unseen != model.UnseenRefuse:
-		return fieldError(s, "unseen", " is %.40q; set it to %s, or omit it to predict on unseen "+
-			"values too", s.Unseen,
+		return fieldError(s, "unseen", " is %.40q; set it to %s, or omit it to allow predictions for "+
+			"rows with unseen values", s.Unseen,
 			model.UnseenRefuse)
 	case s.Unseen != "" && !protocol.PredictionRules.In(s.Protocol):
 		// Older nodes cannot read a model with this setting.
-		return fieldError(s, "unseen", " is %s, which requires protocol %d or later", s.Unseen,
+		return fieldError(s, "unseen", " is %s, which requires protocol version %d or later", s.Unseen,
 			protocol.PredictionRules.Version())
 	case s.Unseen != "" && !jobspec.Publishes(s):
 		return fieldError(s, "unseen", " is %s, which requires a release, but publish is %s",
@@ -351,8 +352,8 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]field
 func checkExamples(s *choirv1.JobSpec, d jobspec.Declared) error {
 	switch x := s.Examples; {
 	case x == nil || len(x.Input) < 1 || len(x.Input) > 8 || len(x.Ids) > 64:
-		return fmt.Errorf("job %s: expected either a schema, or examples whose input has 1 to 8 "+
-			"dimensions and whose ids list has at most 64 entries", s.Name)
+		return fmt.Errorf("job %s: expected either a schema or an examples setting; examples.input "+
+			"must have 1 to 8 dimensions, and examples.ids at most 64 entries", s.Name)
 	case s.MinimumExamples > 0:
 		return fmt.Errorf("job %s: minimum_examples requires a schema, but the job has none", s.Name)
 	case jobspec.Publishes(s):

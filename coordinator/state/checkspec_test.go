@@ -18,7 +18,7 @@ func TestCheckSpecHoldsFieldsTogether(t *testing.T) {
 		{"a schema for newer nodes", "",
 			func(s *choirv1.JobSpec) { s.Schema, s.Protocol = []byte(hours), 2 }},
 		{"a schema that older nodes cannot read",
-			"job purchase: protocol is 1, but this job requires nodes with protocol 2",
+			"job purchase: protocol is 1, but this job requires nodes with protocol version 2",
 			func(s *choirv1.JobSpec) { s.Schema = []byte(hours) }},
 		{"nothing for a student to learn from", "job purchase: student_rows is 0; expected 1 to 4194304",
 			func(s *choirv1.JobSpec) { s.StudentRows = 0 }},
@@ -61,7 +61,7 @@ func TestCheckSpecOfVariants(t *testing.T) {
 			s.PrunePercent, s.GatePrunedPpm, s.Protocol = 99, 1,
 				2
 		}},
-		{"pruned for older nodes", "protocol is 1, but this job requires nodes with protocol 2",
+		{"pruned for older nodes", "protocol is 1, but this job requires nodes with protocol version 2",
 			func(s *choirv1.JobSpec) { s.PrunePercent = 50 }},
 		{"nothing is left", "job purchase: prune is 100; expected 0 to 99",
 			func(s *choirv1.JobSpec) { s.PrunePercent, s.Protocol = 100, 2 }},

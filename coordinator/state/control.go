@@ -27,7 +27,7 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 		return err
 	}
 	if c.Rounds > 0 && c.Action != ActionContinue {
-		return fmt.Errorf("%w: %s job %s with %d rounds: only continue can add rounds",
+		return fmt.Errorf("%w: %s job %s with %d rounds: only the continue action can add rounds",
 			ErrFormat, c.Action, c.Job, c.Rounds)
 	}
 	if j.IsQuery() && (c.Rounds > 0 || c.Action == ActionContinue && j.State != JobStopped) {

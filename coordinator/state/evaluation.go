@@ -106,10 +106,11 @@ func (t *transition) readEvaluation(
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
 	case !slices.Equal(m.Sums, updatecodec.EvaluationForProtocol(t.Speaks(), labelTask, m).Sums):
-		return e, fmt.Errorf("%w: evaluation: the sums for %d examples are not in the form that the "+
-			"protocol version in force requires", ErrFormat, m.Examples)
+		return e, fmt.Errorf("%w: evaluation: the sums for %d examples do not have the format of the "+
+			"current protocol version", ErrFormat, m.Examples)
 	case !gate.ValidDistance(e.Distance) || e.Distance > 0 && e.Examples == 0:
-		return e, fmt.Errorf("%w: evaluation: invalid distance of %d millionths for %d examples",
+		return e, fmt.Errorf("%w: evaluation: the distance from the float32 model (%d millionths) is "+
+			"invalid for %d examples",
 			ErrFormat,
 			e.Distance, e.Examples)
 	case s.AucMillionths != 0 || len(s.Figures) > 0:

@@ -148,8 +148,8 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 	}
 	if len(cohort) < int(spec.MinimumCohort) {
 		missing := j.Missing(isFree)
-		return nil, fmt.Errorf("%w: %d are available in complete fixed sets, but the minimum cohort is "+
-			"%d; the fixed sets are missing %d members, including %s", ErrCohort, len(cohort),
+		return nil, fmt.Errorf("%w: %d nodes are available in complete fixed sets, but the minimum "+
+			"cohort is %d; the fixed sets are missing %d members, including %s", ErrCohort, len(cohort),
 			spec.MinimumCohort, len(missing), strings.Join(missing[:min(len(missing), 8)], ", "))
 	}
 	slices.Sort(cohort)
@@ -160,7 +160,8 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 func (j *Job) checkFixedSets() error {
 	for _, s := range j.Best.Sets {
 		if s.Examples < 1 {
-			return errors.New("the evaluation of the best model has a fixed set without examples")
+			return errors.New("the best model's evaluation lists a fixed set with 0 examples; expected " +
+				"at least 1")
 		}
 	}
 	for i, g := range j.Fixed {

@@ -66,7 +66,8 @@ func (m maskedRules) countSets(c *choirv1.CloseRound, record *audit.GroupsCounte
 	}
 	if slices.ContainsFunc(c.Evaluations,
 		func(e *choirv1.EvaluationSum) bool { return e.Nodes > nodes || nodes == 0 && e.Examples != 0 }) {
-		return fmt.Errorf("%w: an evaluation covers more nodes than its complete fixed sets contain",
+		return fmt.Errorf("%w: an evaluation counts more nodes than there are in the round's complete "+
+			"fixed sets",
 			ErrFormat)
 	}
 	measured := func(e *choirv1.EvaluationSum) bool { return e.Examples > 0 }

@@ -53,7 +53,7 @@ func TestGuardEvaluationsAreOfWholeFixedSets(t *testing.T) {
 			evaluations { updates: 6 $eval(3; 700×5; 300×40) } %s }`, sets)
 	}
 	const set = "sets { group: %d members: %d examples: 45 }"
-	f.refuses(closeWith(""), "more nodes than its complete fixed sets")
+	f.refuses(closeWith(""), "more nodes than there are in the round's complete fixed sets")
 	for _, bad := range [][]any{{1, 56}, {1, 24}, {1, 95}, {2, 7}, {0, 7}} {
 		f.refuses(closeWith(fmt.Sprintf(set, bad...)), "not from a complete fixed set")
 	}

@@ -207,8 +207,8 @@ func (r *Round) checkGroups() error {
 	for _, g := range r.Masks.Groups {
 		if n := len(g.Members); n != int(g.Size) || n > secagg.MaxGroup ||
 			!slices.IsSorted(g.Members) || bits.Len64(g.Sharers) > n || g.Survivors&^g.Sharers != 0 {
-			return errors.New("a group is not sorted, or its size, sharers or survivors do not match " +
-				"its members")
+			return errors.New("invalid masking group: the members are not sorted, or the size, sharers or " +
+				"survivors are inconsistent with the member list")
 		}
 		if slices.ContainsFunc(g.Sets, func(set uint64) bool { return bits.Len64(set) > int(g.Size) }) {
 			return errors.New("a fixed set contains nodes outside its group")

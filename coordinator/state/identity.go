@@ -96,8 +96,8 @@ func (t *transition) announceEpoch(c *choirv1.AnnounceEpoch) error {
 		return err
 	}
 	if len(k.Signature) > maxText || len(k.Chain) > 0 {
-		return fmt.Errorf("%w: the epoch key of %s has a signature of %d bytes and %d certificates; "+
-			"expected a short signature and no certificates",
+		return fmt.Errorf("%w: the epoch key of %s has a %d-byte signature and %d certificates; either "+
+			"the signature is too long, or there are certificates, which are not allowed",
 			ErrFormat, k.Coordinator, len(k.Signature), len(k.Chain))
 	}
 	old := t.Coordinators[i].Epoch

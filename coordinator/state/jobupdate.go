@@ -151,11 +151,11 @@ func (j *Job) checkUpdate(was, terms *audit.JobTerms) error {
 	case j.Final != "":
 		return fmt.Errorf("the job has ended permanently: %s", j.Final)
 	case spec.EveryMs == 0:
-		return fmt.Errorf("only a recurring job can be updated; submit a job with a new name and "+
-			"model: %s", spec.Model)
+		return fmt.Errorf("only a recurring job can be updated; submit a job with a new name, and set "+
+			"model: %s in its job file", spec.Model)
 	case was == nil:
 		return fmt.Errorf("the job was submitted by an older version of choir and has no recorded "+
-			"terms; submit a job with a new name and model: %s",
+			"terms; submit a job with a new name, and set model: %s in its job file",
 			spec.Model)
 	case terms.Scope.Model != spec.Model:
 		return fmt.Errorf("an update cannot change the job's model; keep model: %s, or submit a job "+
@@ -243,15 +243,15 @@ func (s *State) whyUpdateIsBlocked(j *Job) string {
 		return "for a regrouping, because earlier unmasked reports could be subtracted from masked " +
 			"sums; run choir job regroup " + j.Name
 	case s.UpdateAwaitsApproval(j):
-		return "for an officer's approval, because it exceeds the approved terms, which stay in force " +
-			"until then; ask an officer to run choir job approve " + j.Name
+		return "for an officer's approval, because it exceeds the approved terms; the approved terms " +
+			"stay in force in the meantime; ask an officer to run choir job approve " + j.Name
 	case smallest > j.SmallestSet() &&
 		slices.ContainsFunc(j.Fixed, func(set []string) bool { return len(set) < smallest }):
 		return fmt.Sprintf("for fixed sets of at least %d nodes, but the job has smaller ones; between "+
 			"runs, use choir job regroup %s", smallest, j.Name)
 	case j.Update.Binds() && j.Active() == nil && !j.BetweenRuns():
-		return "for the job's first round, which must read the trainer's model; to allow that round, " +
-			"ask an officer to run choir job approve " + j.Name + " --without-update"
+		return "for the job's first round, which loads the external trainer's initial model; to allow " +
+			"that round, ask an officer to run choir job approve " + j.Name + " --without-update"
 	}
 	return ""
 }

@@ -106,8 +106,8 @@ func (t *transition) editMasked(
 	case r.Masks == nil:
 		return maskedRules{}, fmt.Errorf("%w: groups are not allowed in an unmasked round", ErrFormat)
 	case r.Term != term:
-		return maskedRules{}, fmt.Errorf("the groups are from term %d, but the round was planned in "+
-			"term %d: %w", term, r.Term,
+		return maskedRules{}, fmt.Errorf("the groups are from Raft term %d, but the round was planned "+
+			"in term %d: %w", term, r.Term,
 			ErrStale)
 	}
 	m := maskedRules{t, j, r, j.MustSpec()}
@@ -167,8 +167,8 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		}
 		share := c.Groups[i].GetShare()
 		if share != nil && (share.Ppm > 1e6 || !slices.Contains(members, share.Node)) {
-			return fmt.Errorf("%w: the heaviest node of group %d is invalid; it must be a member and have "+
-				"at most 100%% of the group's weight", ErrFormat, i+1)
+			return fmt.Errorf("%w: invalid record of the node with the largest weight in group %d; the "+
+				"node must be a member and have at most 100%% of the group's weight", ErrFormat, i+1)
 		}
 		g := record.Groups[i]
 		own.Groups = append(own.Groups, Group{Members: members, Size: uint32(len(members)),
@@ -237,8 +237,8 @@ func (m maskedRules) accept(b Batch) error {
 	for _, node := range b.Nodes {
 		i, ok := slices.BinarySearch(g.Members, node)
 		if !ok || g.Sharers>>i&1 == 0 {
-			return fmt.Errorf("%w: all nodes of a batch must be in the same group and have distributed "+
-				"their secret shares; this is not true of node %s",
+			return fmt.Errorf("%w: node %s is not in the same group as the rest of its batch, or has not "+
+				"distributed its secret shares",
 				ErrFormat, node)
 		}
 		g.Survivors |= 1 << i

@@ -61,7 +61,7 @@ func TestEachCommandOfAMaskedRoundHasItsStep(t *testing.T) {
 
 func TestBadCommandsOfMaskedRoundsAreRefusedWhole(t *testing.T) {
 	for _, c := range []struct{ stage, old, spoilt, want string }{
-		{"keys", "term: 1", "term: 2", "groups are from term 2"},
+		{"keys", "term: 1", "term: 2", "groups are from Raft term 2"},
 		{"keys", "blob: @keys", "", "blob: the digest has 0 bytes"},
 		{"keys", "unit: 16", "unit: 12", "expected a power of two"},
 		{"keys", "unit: 16", "unit: 0", "expected a power of two"},
@@ -80,8 +80,8 @@ func TestBadCommandsOfMaskedRoundsAreRefusedWhole(t *testing.T) {
 		{"shares", "[7,0]", "[23,0]", "sharers that are not among its members"},
 		{"shares", "[7,0]", "[7,3]", "group 2 has 2 sharers, but its threshold is 3"},
 		{"shares", "[7,0]", "[0,0]", "0 sharers, but the minimum cohort is 3"},
-		{"input", `node: "b"`, `node: "e"`, "secret shares; this is not true of node e"},
-		{"input", `node: "b"`, `node: "h"`, "secret shares; this is not true of node h"},
+		{"input", `node: "b"`, `node: "e"`, "node e is not in the same group"},
+		{"input", `node: "b"`, `node: "h"`, "node h is not in the same group"},
 		{"confirm", "confirmations: @signatures", "", "confirmations: the digest has 0 bytes"},
 		{"confirm", "$bits(01)", "$bits(011)", "groups is not valid for 2 groups"},
 		{"confirm", "$bits(01)", `""`, "groups is not valid for 2 groups"},
@@ -102,10 +102,10 @@ func TestASnapshotOfImpossibleGroupsIsRefused(t *testing.T) {
 	s, _ := stateAt(t, "groups", "closed")
 	body := bodyOf(t, s)
 	for _, c := range []struct{ old, spoilt, want string }{
-		{`"Members":["a","b"`, `"Members":["b","a"`, "a group is not sorted"},
-		{`"Size":4`, `"Size":5`, "a group is not sorted"},
-		{`"Sharers":15`, `"Sharers":31`, "a group is not sorted"},
-		{`"Sharers":15`, `"Sharers":14`, "a group is not sorted"},
+		{`"Members":["a","b"`, `"Members":["b","a"`, "invalid masking group"},
+		{`"Size":4`, `"Size":5`, "invalid masking group"},
+		{`"Sharers":15`, `"Sharers":31`, "invalid masking group"},
+		{`"Sharers":15`, `"Sharers":14`, "invalid masking group"},
 		{`"c","d"],"Size"`, `"c","x"],"Size"`, "contain nodes outside the cohort"},
 		{`"Sharers":15,"Survivors":7`, `"Sharers":15,"Survivors":14`,
 			"do not match the accepted updates"},
@@ -388,7 +388,7 @@ func TestOverSelectionEndsWhenGroupsAreFixed(t *testing.T) {
 	wanted("abcdef")
 	f.must(f.share("abcde"))
 	wanted("abcde")
-	f.refuses(f.send("f"), "this is not true of node f")
+	f.refuses(f.send("f"), "node f is not in the same group")
 	for _, node := range "abcde" {
 		if f.job().Current().Full() {
 			t.Fatalf("the round is full before sharer %c", node)

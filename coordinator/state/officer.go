@@ -156,7 +156,8 @@ func (s *State) permitRelease(r Release) error {
 	}
 	fix := "ask an officer to run choir job approve " + r.Job
 	if s.Jobs[r.Job] == nil {
-		fix = "the job was deleted, so push the model and ask an officer to approve the push"
+		fix = "the job was deleted, so upload the model with choir model push and ask an officer to " +
+			"approve that upload"
 	}
 	return fmt.Errorf("release %s: %w: its job %s %s; %s", r.Model, ErrState, r.Job, why, fix)
 }

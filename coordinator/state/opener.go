@@ -17,7 +17,7 @@ func (s *State) CheckRemoval(coordinator string) error {
 		}
 		if keys := s.RoundKeys(r); len(keys) == 1 && keys[0].Coordinator == coordinator {
 			return fmt.Errorf("%w: only %s can unmask round %d of job %s; try again when that round has "+
-				"ended, or end it with choir job stop %[4]s", ErrState, coordinator, r.Number, job)
+				"ended, or end the round with choir job stop %[4]s", ErrState, coordinator, r.Number, job)
 		}
 	}
 	return nil

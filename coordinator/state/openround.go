@@ -80,7 +80,8 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 		return fmt.Errorf("open round %d attempt %d of job %s: %w",
 			c.Key.Round, c.Key.Attempt, j.Name, ErrStale)
 	case c.Term != t.term: // the round was planned by a former leader
-		return fmt.Errorf("open a round planned in term %d, but the current term is %d: %w",
+		return fmt.Errorf("cannot open a round that was planned in Raft term %d, because the current "+
+			"term is %d: %w",
 			c.Term, t.term, ErrStale)
 	case t.ForbidsQuery(j) != "":
 		return t.permitRounds(j, spec)
@@ -197,8 +198,9 @@ func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error)
 	train, evaluate := c.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN,
 		c.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	if train == m.IsZero() || evaluate == (len(ds) == 0) || len(ds) > t.maxCandidates() {
-		return m, nil, fmt.Errorf("%w: a %v round cannot have model %v and %d candidates; only a "+
-			"training round has a model, and only an evaluation round has a limited number of candidates",
+		return m, nil, fmt.Errorf("%w: a %v round cannot have model %v and %d candidates; a model is "+
+			"required in training rounds only, candidates are required in evaluation rounds only, and the "+
+			"number of candidates is limited",
 			ErrFormat, c.Kind, m, len(ds))
 	}
 	return m, ds, nil
@@ -258,10 +260,11 @@ func (t *transition) cohort(
 	}
 	if minimum := int(spec.MinimumCohort); len(free) < minimum {
 		if left < minimum && left < eligible {
-			return nil, fmt.Errorf("%w: %d of %d nodes have some left, the minimum cohort is %d",
+			return nil, fmt.Errorf("%w: %d of %d nodes have budget left, but the minimum cohort is %d",
 				ErrBudget, left, eligible, minimum)
 		}
-		return nil, fmt.Errorf("%w: %d are available and have budget left, but the minimum cohort is %d",
+		return nil, fmt.Errorf("%w: the number of available nodes with budget left is %d, but the "+
+			"minimum cohort is %d",
 			ErrCohort, len(free), minimum)
 	}
 	want := cohortSize(spec, j.Declared())

@@ -87,8 +87,8 @@ func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmat
 		if c.Gaps == "" || protocol.ConfirmationGaps.In(s.Speaks()) {
 			return false
 		}
-		early = fmt.Errorf("confirmation of order %d by node %.64q: the confirmation reports gaps, "+
-			"which requires protocol version 4",
+		early = fmt.Errorf("confirmation of order %d by node %.64q: listing the gaps in a partial "+
+			"erasure requires protocol version 4",
 			c.Order,
 			c.Node)
 		return true

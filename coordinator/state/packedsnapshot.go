@@ -116,8 +116,8 @@ func unpack(r *bufio.Reader) (*State, error) {
 		return nil, unexpectedEnd(err)
 	}
 	if s.Protocol > protocol.Current {
-		return nil, fmt.Errorf("the snapshot uses protocol %d, but this version of choir supports only "+
-			"up to %d: %w",
+		return nil, fmt.Errorf("the snapshot uses protocol version %d, but this version of choir "+
+			"supports only up to %d: %w",
 			s.Protocol, protocol.Current, ErrNewer)
 	}
 	if s.Jobs == nil {

@@ -57,8 +57,8 @@ func (t *transition) adopt(j *Job, r *Round, c *choirv1.OpenRound) error {
 		return fmt.Errorf("%w: these groups were not prepared for round %d attempt %d",
 			ErrFormat, r.Number, r.Attempt)
 	case !slices.Equal(r.Cohort, last.Cohort) || r.Goal < r.Invited:
-		return fmt.Errorf("%w: round %d must invite, and wait for, exactly the nodes that prepared "+
-			"its keys",
+		return fmt.Errorf("%w: round %d uses keys prepared in the previous round, so it must invite "+
+			"exactly the same nodes and wait for all of them",
 			ErrCohort, r.Number)
 	}
 	r.Masks.Adopted = true

@@ -390,8 +390,8 @@ func (s *State) Understands(command []byte) error {
 
 func (s *State) checkProtocol(c *choirv1.Command) error {
 	if n := Needs(c); n > s.Speaks() {
-		return fmt.Errorf("%w: the command requires protocol %d, but the coordinators have agreed on "+
-			"protocol %d",
+		return fmt.Errorf("%w: the command requires protocol version %d, but the coordinators have "+
+			"agreed on protocol version %d",
 			ErrProtocol, n, s.Speaks())
 	}
 	return nil
@@ -406,8 +406,8 @@ func (s *State) checksSpecContents() bool { return !protocol.OpaqueSpecs.In(s.Sp
 // again.
 func (t *transition) adoptProtocol(c *choirv1.AdoptProtocol) error {
 	if c.Version <= t.Speaks() || c.Voters != t.RosterVersion() {
-		return fmt.Errorf("adopt protocol %d: it is already in force, or the voters have changed since "+
-			"they confirmed it", c.Version)
+		return fmt.Errorf("cannot adopt protocol version %d: either it is already in force, or the set "+
+			"of voters has changed since support for it was confirmed", c.Version)
 	}
 	if !protocol.TableHistory.In(t.Speaks()) && protocol.TableHistory.In(c.Version) {
 		t.indexTables()

@@ -44,7 +44,8 @@ func (t *transition) checkQuery(c *choirv1.SubmitJob) error {
 	asks := jobspec.IsQuery(c.Spec)
 	switch {
 	case asks != (c.Reads.GetQuestion() != ""), asks && c.Prices == nil:
-		return fmt.Errorf("%w: the terms must include a question if and only if the job is a query",
+		return fmt.Errorf("%w: the terms of a query must include the query's question, and the terms "+
+			"of other jobs must not include one",
 			ErrFormat)
 	case c.Update && (asks || t.Jobs[c.Spec.Name].IsQuery()):
 		return fmt.Errorf("%w: a query cannot be updated", ErrFormat)

@@ -202,7 +202,8 @@ func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 		blobs = append(blobs, r.Blobs()...)
 	}
 	if o := s.RecallOf(blobs...); o != nil {
-		return fmt.Errorf("job %s: %w: %s, and the job starts from that model", spec.Name, ErrState,
+		return fmt.Errorf("job %s: %w: %s, and a job cannot start from a recalled model",
+			spec.Name, ErrState,
 			WhyRecalled(o))
 	}
 	return nil

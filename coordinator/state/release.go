@@ -151,8 +151,8 @@ func checkVariants(vs []*choirv1.Variant) error {
 		case v.Bytes == 0:
 			return fmt.Errorf("%w: variant %s has a size of 0 bytes", ErrFormat, v.Name)
 		case v.Published || v.Reason != "":
-			return fmt.Errorf("%w: variant %s must not set published or reason; its quality gate "+
-				"decides them",
+			return fmt.Errorf("%w: variant %s must leave the published and reason fields empty; the "+
+				"quality gate sets these fields",
 				ErrFormat, v.Name)
 		}
 	}
@@ -172,8 +172,8 @@ func (t *transition) variantEvaluations(
 	if !j.Declared().NodesEvaluate {
 		if (c.Served == nil) != j.Served.IsZero() {
 			return nil, served,
-				fmt.Errorf("%w: publish job %s: the served model's evaluation must be included if and only "+
-					"if a model is served", ErrFormat, j.Name)
+				fmt.Errorf("%w: publish job %s: the served model's evaluation is required when a model is "+
+					"being served, and not allowed otherwise", ErrFormat, j.Name)
 		}
 		if c.Served != nil {
 			if served, err = t.readEvaluation(j.task(), c.Served, 0, 0); err != nil {

@@ -45,7 +45,7 @@ func (j *Job) Notes() (notes []string) {
 	case early:
 		notes = append(notes, fmt.Sprintf(
 			"training stopped after round %d because too few nodes have budget_rounds left", j.Early))
-		longer = "submit a job with a higher budget_rounds and with start: " + spec.Model
+		longer = "submit a new job that has a higher budget_rounds and the setting start: " + spec.Model
 	}
 	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.hasPlateaued(spec)) ||
 		trend == stopping.Unmeasured && !stops || trend == stopping.Settled {

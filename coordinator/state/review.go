@@ -40,7 +40,8 @@ func (j *Job) openReview(spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound) 
 	}
 	r.Reviewed, r.AgainstServed = j.Reviewable(spec, r.Candidates, c.Sets)
 	if !slices.Equal(c.Reviewed, r.Reviewed) {
-		return fmt.Errorf("%w: the reviewed candidates of round %d must be %v", ErrFormat, r.Number,
+		return fmt.Errorf("%w: round %d lists the wrong candidate models for review; expected %v",
+			ErrFormat, r.Number,
 			r.Reviewed)
 	}
 	return nil

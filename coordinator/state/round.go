@@ -49,7 +49,8 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 		return err
 	}
 	if r.Term != c.Term {
-		return fmt.Errorf("cut a round in term %d that was planned in term %d: %w",
+		return fmt.Errorf("cannot stop collecting updates in Raft term %d, because the round was "+
+			"planned in term %d: %w",
 			c.Term, r.Term, ErrStale)
 	}
 	if err := t.countingRules(j, r, j.MustSpec()).cut(); err != nil {
@@ -73,7 +74,8 @@ func (t *transition) charge(c *choirv1.Charge) error {
 		return err
 	}
 	if r.Term != c.Term {
-		return fmt.Errorf("charge a round in term %d that was planned in term %d: %w",
+		return fmt.Errorf("cannot charge a round to the budgets in Raft term %d, because the round was "+
+			"planned in term %d: %w",
 			c.Term, r.Term, ErrStale)
 	}
 	spec := j.MustSpec()
@@ -102,7 +104,8 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return err
 	}
 	if r.Term != c.Term {
-		return fmt.Errorf("close a round in term %d that was planned in term %d: %w",
+		return fmt.Errorf("cannot close a round in Raft term %d, because the round was planned in "+
+			"term %d: %w",
 			c.Term, r.Term, ErrStale)
 	}
 	if r.Sum, err = digest("sum", c.Sum); err != nil {
@@ -128,8 +131,8 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	r.CutPPM, r.ErasedPPM = c.CutPpm, c.ErasedPpm
 	if lost := max(r.CutPPM, r.ErasedPPM); lost > 1e6 || lost > 0 &&
 		r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
-		return fmt.Errorf("%w: %d millionths of the coordinates were clipped or zeroed in a %v round; "+
-			"expected at most 1000000 in a training round, and 0 in any other",
+		return fmt.Errorf("%w: the fraction of clipped or zeroed coordinates is %d ppm in a %v round; "+
+			"expected at most 1000000 ppm in a training round, and 0 in other rounds",
 			ErrFormat, lost, r.Kind)
 	}
 	if r.Next, err = optionalDigest("model", c.Model); err != nil {
@@ -253,7 +256,8 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	}
 	spec := j.MustSpec()
 	if r.Term != c.Term {
-		return fmt.Errorf("abandon a round in term %d that was planned in term %d: %w",
+		return fmt.Errorf("cannot abandon a round in Raft term %d, because the round was planned in "+
+			"term %d: %w",
 			c.Term, r.Term, ErrStale)
 	}
 	if err := cmp.Or(checkReason(c), j.checkAbandon(r, c)); err != nil {

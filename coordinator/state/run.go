@@ -62,11 +62,11 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	case p == review.Plan{}:
 		return nil
 	case !s.RunsByPlan(j):
-		err = fmt.Errorf("%w: a job cannot have a plan if it is private, uses public validation rows "+
-			"or has no schema", ErrFormat)
+		err = fmt.Errorf("%w: a run plan is not allowed for a job that is private, uses public "+
+			"validation rows or has no schema", ErrFormat)
 	case !valid(p.Train) || !valid(p.Judge):
-		err = fmt.Errorf("%w: the plan's window of recent rows is invalid; it must have a time and "+
-			"cover 1 to 1000000 millionths of the rows", ErrFormat)
+		err = fmt.Errorf("%w: the run plan's window of recent rows is invalid; it needs a timestamp "+
+			"and a fraction of rows between 1 and 1000000 ppm", ErrFormat)
 	case p.Margin < -maxMargin || p.Margin > maxMargin || len(p.Why) > maxReasonBytes:
 		err = fmt.Errorf("%w: the plan's margin (%d tenths of a standard error) or reason (%d bytes) "+
 			"is too large; the limits are %d and %d",

@@ -59,8 +59,8 @@ func Decode(b []byte) (*State, error) {
 		return nil, fmt.Errorf("decode state: %w", err)
 	}
 	if s.Protocol > protocol.Current {
-		return nil, fmt.Errorf("decode state: the snapshot uses protocol %d, but this version of choir "+
-			"supports only up to %d: %w",
+		return nil, fmt.Errorf("decode state: the snapshot uses protocol version %d, but this version "+
+			"of choir supports only up to %d: %w",
 			s.Protocol, protocol.Current, ErrNewer)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {

@@ -36,8 +36,8 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 			c.Spec.Name, ErrExists)
 	}
 	if p := c.Spec.Protocol; p > t.Speaks() {
-		return fmt.Errorf("job %s: %w: the job requires protocol %d, but the coordinators have agreed "+
-			"on protocol %d",
+		return fmt.Errorf("job %s: %w: the job requires protocol version %d, but the coordinators have "+
+			"agreed on protocol version %d",
 			c.Spec.Name, ErrProtocol, p, t.Speaks())
 	}
 	if err := t.checkQuery(c); err != nil {
@@ -111,8 +111,8 @@ func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics 
 	}
 	statistics, err = digest("start_statistics", spec.StartStatistics)
 	if err == nil && (spec.Start != nil && spec.Start.Version == 0 || len(spec.Schema) == 0) {
-		err = fmt.Errorf("%w: starting from a model requires a schema, and starting from a release "+
-			"requires its version", ErrFormat)
+		err = fmt.Errorf("%w: a job that starts from an existing model needs a schema; if that model "+
+			"is a release, the job must also specify the release's version", ErrFormat)
 	}
 	return model, statistics, err
 }

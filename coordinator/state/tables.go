@@ -114,8 +114,8 @@ func (s *State) WhySetsUnfit(j *Job) string {
 			return fmt.Sprintf("the job's secure aggregation settings require fixed sets of at least %d "+
 				"nodes, but another job on the same table has formed smaller ones", smallest)
 		case len(hidden) > 0 && len(hidden) < smallest:
-			return fmt.Sprintf("a fixed set would expose the data of %s, because its other members have "+
-				"sent unmasked reports on the same rows", strings.Join(hidden, ", "))
+			return fmt.Sprintf("a fixed set would expose the data of %s, because the set's other members "+
+				"have sent unmasked reports on the same rows", strings.Join(hidden, ", "))
 		}
 	}
 	return ""

@@ -43,8 +43,8 @@ func (t *transition) createToken(c *choirv1.CreateToken) error {
 			c.Role)
 	}
 	if c.Uses == 1 || c.Uses > MaxUses || c.Uses > 0 && c.Role != roleNode {
-		return fmt.Errorf("%w: a %s token cannot have %d uses; a node token can have 2 to %d, and a "+
-			"single-use token must not set uses", ErrFormat, c.Role, c.Uses, MaxUses)
+		return fmt.Errorf("%w: a %s token cannot have %d uses; set uses to 2 to %d for a reusable node "+
+			"token, and omit it for any other token", ErrFormat, c.Role, c.Uses, MaxUses)
 	}
 	for _, k := range slices.Sorted(maps.Keys(c.Labels)) {
 		if err := cmp.Or(checkText("label", k, maxText),

@@ -110,7 +110,7 @@ func (j *Job) voidNotes() []string {
 	if void == 0 || j.State != JobFinished || j.Early > 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("rounds that were void and produced no model: %d; %s", void,
+	return []string{fmt.Sprintf("void rounds, which produced no model: %d; %s", void,
 		j.moreRoundsHint())}
 }
 

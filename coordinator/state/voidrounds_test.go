@@ -102,7 +102,7 @@ func TestAJobWithOnlyVoidRoundsReleasesNothing(t *testing.T) {
 	f.wantNext("none")
 	f.must(f.publish(2))
 	if notes := strings.Join(f.job().Notes(), "; "); !strings.Contains(notes,
-		"void and produced no model: 2") {
+		"void rounds, which produced no model: 2") {
 		t.Errorf("notes %q", notes)
 	}
 	f.must(f.control("continue", 1))

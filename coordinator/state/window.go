@@ -14,7 +14,8 @@ func (j *Job) windowEnd(c *choirv1.OpenRound) (int64, error) {
 	}
 	day := c.TimeMs / (24 * 3600e3)
 	if day < 1 {
-		return 0, fmt.Errorf("%w: job %s has a privacy window, but the round has no date",
+		return 0, fmt.Errorf("%w: job %s has a privacy window, so the command that opens a round must "+
+			"include the date",
 			ErrFormat, j.Name)
 	}
 	return day, checkTime(c.TimeMs)

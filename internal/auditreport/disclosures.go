@@ -46,9 +46,9 @@ func newOutsideRounds() OutsideRounds {
 			{"Drift", "The names of columns whose distribution has shifted or differs from the rest of " +
 				"the federation, with the direction, approximate size and day of the shift. No column values " +
 				"are sent."},
-			{"Import times", "For each table: the times, to the hour, of the last import, the last new " +
-				"rows and the last rejected import; the kind of rejection; and the usual interval between " +
-				"imports."},
+			{"Import times", "For each table: when the last import ran, when new rows last arrived and " +
+				"when an import was last rejected (all to the hour). Also the kind of rejection and the " +
+				"usual interval between imports."},
 			{"Canary counts", "During a canary rollout: exact counts of requests and failures, and " +
 				"response times. Also the number of correct predictions and their loss, updated in steps of " +
 				"at least 10 outcomes."},
@@ -68,13 +68,14 @@ func newOutsideRounds() OutsideRounds {
 				"settings.",
 			"For a release from a masked or differentially private job, live metrics, drift and canary " +
 				"counts stay on the node. Nodes before version 5 still send canary counts.",
-			"When a policy is lifted or report: false is removed, nodes send the live metrics and canary " +
-				"counts that they still hold from the time when reporting was disabled.",
+			"Nodes may still hold live metrics and canary counts from the time when reporting was " +
+				"disabled. They send these once the policy is lifted or report: false is removed.",
 		},
 		Always: "Every node reports its version, the releases that it has verified, why it declines a " +
 			"task, whether its files are damaged or its disk is nearly full, and when its training hours " +
-			"start. A node also reports when it keeps an older release because the new one performed " +
-			"worse on its rows, unless the node protects its rows or an officer's policy forbids this.",
+			"start. If a node keeps an older release because the new one performed worse on its rows, it " +
+			"reports that too. This last report is not sent if the node's rows are protected or an " +
+			"officer's policy forbids it.",
 		Changes: []Event{}, ProtectedNodes: []string{},
 	}
 }
@@ -124,7 +125,7 @@ func (o *OutsideRounds) finding() Finding {
 	}
 	f.Text += "."
 	if n := len(o.ProtectedNodes); n > 0 {
-		f.Text += fmt.Sprintf(" This stopped for %s after a masked or differentially private round.",
+		f.Text += fmt.Sprintf(" Reporting stopped on %s after a masked or differentially private round.",
 			format.Count(n, "node"))
 	}
 	return f

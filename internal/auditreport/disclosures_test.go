@@ -21,7 +21,7 @@ func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 	const (
 		sent = "Metrics: Outside rounds, nodes were allowed to send live metrics, drift, import times " +
 			"and canary counts"
-		one   = " This stopped for 1 node after a masked or differentially private round.\n"
+		one   = " Reporting stopped on 1 node after a masked or differentially private round.\n"
 		never = "Metrics: The policy prohibited nodes from sending live metrics"
 	)
 	for _, c := range []struct {

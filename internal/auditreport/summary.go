@@ -223,7 +223,7 @@ func orderProgress(topic string, orders []oversight.Order) Finding {
 	switch all := format.Count(len(orders), "order"); {
 	case len(open) > 0:
 		f.Attention = true
-		f.Text = fmt.Sprintf("Confirmations from nodes are outstanding for %d of %s: number %s.",
+		f.Text = fmt.Sprintf("Confirmations from nodes are outstanding for %d of %s (order numbers: %s).",
 			len(open), all,
 			oversight.JoinFirst(open, maxNamed))
 	case len(orders) > 0:
@@ -231,7 +231,7 @@ func orderProgress(topic string, orders []oversight.Order) Finding {
 	}
 	if slices.ContainsFunc(orders, func(o oversight.Order) bool { return len(o.Unchecked) > 0 }) {
 		f.Attention = true
-		f.Text += " Some nodes confirmed under older, weaker rules."
+		f.Text += " Some nodes confirmed under the weaker erasure rules of an older version of choir."
 	}
 	return f
 }

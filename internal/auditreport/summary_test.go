@@ -42,7 +42,7 @@ func TestSummaryComesFirst(t *testing.T) {
 		"!Protection: 1 job (private) used differential privacy. 1 job (plain) used neither",
 		"is "+oversight.FormatEpsilon(r.Nodes[0].Epsilon)+" at delta 1e-05, on node a",
 		"without differential privacy have invited 1 node; epsilon does not cover these jobs.",
-		"!Erasures: Confirmations from nodes are outstanding for 1 of 1 order: number 1.",
+		"!Erasures: Confirmations from nodes are outstanding for 1 of 1 order (order numbers: 1).",
 		"\nRecalls: None.",
 		"!Incidents: 1 incident.", "\nChanges: 1 deletion.")
 	page := wantOnPage(t, r, "1 of 2 nodes participated")

@@ -121,7 +121,7 @@ func TestGuardASilencedSetEndsNoTraining(t *testing.T) {
 		if got, want := s.evaluated(), "5:0 5:0 5:0 5:0 5:0 5:0 5:80"; got != want {
 			s.t.Errorf("updates and rows %s, want %s", got, want)
 		}
-		s.wantNote(far + " had none; import validation rows on those nodes")
+		s.wantNote(far + " sent no evaluation; import validation rows on those nodes")
 		s.wantNote("no round was evaluated")
 	}, func(_ *shops, cfg *FederationConfig) { cfg.Parts[0].Validation = nil })
 }

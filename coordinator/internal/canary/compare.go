@@ -63,12 +63,12 @@ func Compare(canary, before *choirv1.ServingSum) Verdict {
 	case canary.Examples == 0 && before.Examples == 0:
 		return Verdict{}
 	case canary.Examples < minOutcomes:
-		return unknown("the canary has feedback on %d predictions (counted once %d or more nodes have "+
-			"feedback); at least %d are needed",
+		return unknown("the canary has feedback on %d predictions (feedback counts only when at least "+
+			"%d nodes have reported some); at least %d are needed",
 			canary.Examples, minOutcomeNodes, minOutcomes)
 	case before.Examples < minOutcomes:
-		return unknown("the previous release has feedback on %d predictions (counted once %d or more "+
-			"nodes have feedback); at least %d are needed",
+		return unknown("the previous release has feedback on %d predictions (feedback counts only when "+
+			"at least %d nodes have reported some); at least %d are needed",
 			before.Examples, minOutcomeNodes, minOutcomes)
 	}
 	return Verdict{}

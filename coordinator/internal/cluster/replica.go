@@ -151,7 +151,7 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	r.Snapshots = &SnapshotStore{files: files, Dir: filepath.Join(cfg.Dir, SnapshotsDir),
 		box: cfg.Box.Sub("snapshot"), gate: cfg.Gate, logs: logs}
 	r.Snapshots.onWriteError = disk.RateLimitedError(cfg.Log,
-		"cannot write a snapshot, so the previous snapshot and the log since then are kept; check "+
+		"cannot write a snapshot; keeping the previous snapshot and all later log entries; check "+
 			"whether the disk is full")
 	newest, err := r.Snapshots.Verify()
 	if err == nil {

@@ -26,7 +26,7 @@ func whyNoReports(n Node) string {
 	case n.LastContactMs == 0:
 		return "not connected yet"
 	}
-	return "just started, or running a version of choir that is too old"
+	return "just started, or running a version of choir that is too old to report metrics"
 }
 
 // reasonCounts counts the nodes that report no metrics, by reason.

@@ -92,9 +92,9 @@ func (a *assessor) addDrifts(byColumn map[string]*drift) {
 		c := &choirv1.Concern{Kind: overview.Drift,
 			Text: fmt.Sprintf("column %s of %s has drifted on %s: %s", column, overview.Names(d.models),
 				overview.Nodes(d.nodes), how),
-			Cure: nodeStatusHint + "; if a calling application or an export has changed (for example its " +
-				"unit), correct it and replace the affected imports; if the values are " +
-				"correct, " + retrainHint(a.State.Jobs[d.job])}
+			Cure: nodeStatusHint + "; if the data source (a calling application or an export) has " +
+				"changed, for example to another unit, correct the source and replace the affected imports; " +
+				"if the values are correct, " + retrainHint(a.State.Jobs[d.job])}
 		if len(d.models) == 1 {
 			c.Model, c.Job = d.models[0], d.job
 		}

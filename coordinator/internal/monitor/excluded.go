@@ -24,9 +24,9 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		}
 		one := nodeProblem{kind: overview.Excluded, model: model, job: j.Name,
 			text: "excluded from job " + j.Name,
-			fix: "run choir node status on the node to see the cause, and fix it, for example by " +
-				"importing rows with the job's schema (choir data import --schema SCHEMA FILE); to continue " +
-				"without the node, run choir cluster revoke NODE"}
+			fix: "run choir node status on the node to see the cause. If the node has no rows with the " +
+				"job's schema, import some (choir data import --schema SCHEMA FILE). To continue without the " +
+				"node, run choir cluster revoke NODE"}
 		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
 			one.text += ": " + reasonpb.Of(d).String()
 		}
@@ -44,8 +44,9 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 	withoutSet(o.WithoutSet, "run choir job regroup "+j.Name+
 		", which first explains what regrouping would reveal")
 	withoutSet(o.Exposed, fmt.Sprintf("add nodes until there are %d nodes that have never trained "+
-		"without secure aggregation, so that they can form their own fixed set; the other nodes have "+
-		"sent unmasked reports before, so sharing a set with them would expose the listed nodes' data",
+		"without secure aggregation; those nodes can then form their own fixed set. The listed nodes "+
+		"cannot share a set with the other nodes, whose earlier unmasked reports would expose the "+
+		"listed nodes' data",
 		j.SmallestSet()))
 }
 

@@ -48,8 +48,8 @@ func (a *assessor) checkJob(j *state.Job) {
 		}
 	}
 	if j.State == state.JobPaused && j.PausedForProtection && !a.isSuperseded(j, spec.Model) {
-		fix := "submit a job with that protection under a new name; or undo the change to the job file " +
-			"and run choir job resume " + j.Name
+		fix := "submit a job with the stronger protection under a new name; or undo the change to the " +
+			"job file and run choir job resume " + j.Name
 		if j.Update != nil {
 			fix = "the job's update waits " + s.WhyUpdateWaits(j)
 		}

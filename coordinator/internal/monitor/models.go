@@ -153,7 +153,8 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
 			v.unreported["serves a protected release"]++
 		case at < 0 && len(reported) == livequality.MaxModels:
-			v.unreported[fmt.Sprintf("reports on at most %d models", livequality.MaxModels)]++
+			v.unreported[fmt.Sprintf("has reached the limit of %d models per report",
+				livequality.MaxModels)]++
 		default:
 			v.unreported[tooFewOutcomes]++
 		}

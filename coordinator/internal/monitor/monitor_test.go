@@ -493,7 +493,7 @@ func TestOverviewOfAModel(t *testing.T) {
 		t.Error(m)
 	}
 	blind := "1 node (its owner has stopped them), 1 node (just started, " +
-		"or running a version of choir that is too old)"
+		"or running a version of choir that is too old to report metrics)"
 	if m.Blind != "no metrics from "+blind+", 1 node (too few recent predictions with a known "+
 		"outcome)" ||
 		len(o.BlindSpots) != 1 || !strings.HasSuffix(o.BlindSpots[0], blind) {

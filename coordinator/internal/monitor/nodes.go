@@ -103,7 +103,7 @@ func (a *assessor) addOffline(nodes []string, longest time.Duration) {
 		Cure: "check the machine and its network connection; if it is permanently gone, run choir " +
 			"cluster revoke " + node}
 	if down := a.unreachable(); len(down) > 0 {
-		c.Text += ", unless there was later contact with " + overview.Names(down) + " (unreachable)"
+		c.Text += ", or last in contact with " + overview.Names(down) + " (unreachable)"
 	}
 	a.add(c, nodes...)
 }
@@ -116,7 +116,8 @@ func (a *assessor) checkFiles(n Node, found nodeProblems) {
 	}
 	if damage := n.Report.GetDamage(); damage != "" {
 		found.add(n, nodeProblem{kind: overview.Damage, text: damage,
-			fix: "run choir node status on the node to see the fix, such as choir data repair"})
+			fix: "run choir node status on the node to see how to repair the damage (for example with " +
+				"choir data repair)"})
 	}
 	if n.Condition.GetDiskLow() {
 		found.add(n, nodeProblem{kind: overview.Disk, text: "less than 10% of the disk is free",

@@ -40,8 +40,8 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	// Only a recurring job waits for budget. Any other job ends when its budget is spent.
 	case o.Budget != "" && j.MustSpec().EveryMs > 0:
 		return &stall{text: "cannot start a round: " + o.Budget,
-			fix: "wait until the job's window of recent days no longer includes the days whose budget is " +
-				"spent, or run choir job stop " + j.Name}
+			fix: "wait until the days with no budget left have dropped out of the job's window of recent " +
+				"days, or run choir job stop " + j.Name}
 	case j.Wakes == 0:
 		return a.tooFewNodes(j)
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":

@@ -49,7 +49,7 @@ func checkBudgets(
 		return nil
 	}
 	return &budgetError{fmt.Sprintf("the privacy budget is spent: %d of %d nodes have too little "+
-		"left for round %d, %d can participate, and the minimum cohort is %d",
+		"left for round %d; only %d can participate, but the minimum cohort is %d",
 		spent, len(eligible), j.Passed()+1, able, spec.MinimumCohort)}
 }
 

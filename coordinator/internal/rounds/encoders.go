@@ -99,7 +99,7 @@ func (m *Memory) CheckEncoder(bytes int64) error {
 		return nil
 	}
 	return fmt.Errorf("the encoder needs about %s of memory on a coordinator, but %s has %s; give "+
-		"the coordinator more memory (its memory setting declares the amount), or use a smaller encoder",
+		"the coordinator more memory and raise its memory setting, or use a smaller encoder",
 		memory.FormatSize(baseMemory+bytes),
 		m.jobs.blobs.Self, memory.FormatSize(m.limit))
 }

@@ -264,7 +264,7 @@ func (rs *Rounds) verifyMessage(
 		// roster.
 		if !rs.CanDecrypt(s, r) || errors.Is(wrong, seal.ErrRecipient) {
 			return l, status.Errorf(codes.Unavailable,
-				"exchange: the shares are not encrypted to coordinator %s; send them to another coordinator",
+				"exchange: coordinator %s cannot decrypt these secret shares; send them to another coordinator",
 				rs.Name)
 		}
 	}

@@ -49,16 +49,18 @@ func (u *unmasking) whyUnevaluated(
 		return fmt.Sprintf("the job's fixed sets are missing %s; %s",
 			firstNames(missing), regroupFix(j)), true
 	case len(without) > 0:
-		return fmt.Sprintf("a fixed set needs an evaluation from every member, and %s had none; import "+
-			"validation rows on those nodes, or upgrade them if they run an older version of choir",
+		return fmt.Sprintf("a fixed set needs an evaluation from every member, but %s sent no "+
+			"evaluation; import validation rows on those nodes, or upgrade them if they run an older "+
+			"version of choir",
 			firstNames(without)), false
 	case len(u.withheld) > 0:
-		return fmt.Sprintf("a fixed set needs an evaluation from every member, and %s withheld theirs; "+
-				"see those nodes' logs for the reason and the fix",
+		return fmt.Sprintf("a fixed set needs an evaluation from every member, but %s declined to send "+
+				"one; see those nodes' logs for the reason and the fix",
 				firstNames(slices.Sorted(slices.Values(u.withheld)))),
 			false
 	}
-	return "its complete fixed sets have fewer nodes than minimum_cohort", false
+	return "the fixed sets with all members present have fewer nodes in total than minimum_cohort",
+		false
 }
 
 func regroupFix(j *state.Job) string {
@@ -77,20 +79,22 @@ func WithoutSet(
 	regroup := " choir job regroup " + j.Name
 	if len(moved) > 0 {
 		notes = append(notes,
-			fmt.Sprintf(note, firstNames(moved), "a node that replaces a member of a set is placed in a "+
-				"set only after you run"+regroup))
+			fmt.Sprintf(note, firstNames(moved), "these nodes replace former members of a fixed set; to "+
+				"assign them to a set, run"+regroup))
 	}
 	if len(exposed) > 0 {
 		notes = append(notes, fmt.Sprintf(note, firstNames(exposed),
-			fmt.Sprintf("the other nodes' unmasked reports could be subtracted from a shared sum, so add "+
-				"nodes until a set can be formed from %d nodes that have sent no unmasked reports",
+			fmt.Sprintf("sharing a set with the other nodes is unsafe, because their unmasked reports "+
+				"could be subtracted from the set's sum; add nodes until there are %d nodes that have sent "+
+				"no unmasked reports",
 				j.SmallestSet())))
 	}
 	if len(newcomers) > 0 {
-		fix := fmt.Sprintf("add nodes until there are %d to form a new set, or see", j.SmallestSet())
+		fix := fmt.Sprintf("add nodes until there are %d unassigned nodes to form a new set, or see",
+			j.SmallestSet())
 		if slices.ContainsFunc(newcomers,
 			func(n string) bool { return !protocol.FixedSets.In(all[n].Protocol) }) {
-			fix = "upgrade those that run an older version of choir, then " + fix
+			fix = "upgrade the nodes that run an older version of choir, then " + fix
 		}
 		notes = append(notes, fmt.Sprintf(note, firstNames(newcomers), fix+regroup))
 	}

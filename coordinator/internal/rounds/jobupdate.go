@@ -84,8 +84,8 @@ func (rs *Rounds) checkNotNarrower(ctx context.Context, j *state.Job, next *Pars
 	if lost == "" {
 		return err
 	}
-	return fmt.Errorf("the job's schema would lose %s; if an earlier update extended the schema, "+
-		"name the extended schema in the job file; if the removal is intended, add --narrow", lost)
+	return fmt.Errorf("the job's schema would lose %s. If an earlier update extended the schema, "+
+		"make the job file refer to the extended schema. If the removal is intended, add --narrow", lost)
 }
 
 // loadSchema fills in the schema of spec if it is stored as a separate blob.
@@ -120,8 +120,8 @@ func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 			was.Label,
 			was.LabelColumn().Kind, now.Label, now.LabelColumn().Kind, newJobHint)
 	case was.Unit != now.Unit:
-		return fmt.Errorf("the job's schema has the unit %s, but the new schema has %s; keep the "+
-			"unit, or %s",
+		return fmt.Errorf("the job's schema has the privacy unit %s, but the new schema has %s; keep "+
+			"the unit, or %s",
 			was.Unit, now.Unit,
 			newJobHint)
 	}
@@ -139,8 +139,9 @@ func (p *ParsedJob) checkShape(next *ParsedJob) error {
 			"trainer's model, because only a new job can start from " +
 			"a file; " + newJobHint + " and the same model name")
 	case p.Declared.FixedGroups && next.Declared.FixedGroups && now < was:
-		return fmt.Errorf("architecture.leaf_rows cannot be lowered to %d from %d, because secure "+
-			"aggregation would then hide fewer rows; keep the current value, or %s", now, was, newJobHint)
+		return fmt.Errorf("architecture.leaf_rows cannot be lowered to %d from %d, because smaller "+
+			"leaves would weaken the protection of secure aggregation; keep the current value, or %s",
+			now, was, newJobHint)
 	}
 	return nil
 }
@@ -151,8 +152,9 @@ func (p *ParsedJob) keepStart(was *ParsedJob) error {
 	named, own := p.spec.Start, was.spec.Start
 	if named != nil && (named.Model != own.GetModel() ||
 		named.Version != 0 && named.Version != own.GetVersion()) {
-		return errors.New("start applies only to a job's first run, and later runs continue from the " +
-			"served release; remove start, and select the release with choir model rollback")
+		return errors.New("start applies only to a job's first run; later runs continue from the " +
+			"served release. Remove start from the job file, and use choir model rollback to change the " +
+			"served release")
 	}
 	p.spec.Start, p.spec.StartModel, p.spec.StartStatistics = own, nil, nil
 	if sameParameters(p.Network, was.Network) {
@@ -228,7 +230,8 @@ func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.J
 	if !dependsOnNodes(s, spec, older) {
 		return ""
 	}
-	return "for nodes that support its first run; upgrade " + firstNames(older)
+	return "for enough nodes that can perform the first run with the new settings; " +
+		"upgrade " + firstNames(older)
 }
 
 // isHeldByUpdate reports whether a job must not open a round until its pending update has taken
@@ -248,8 +251,8 @@ func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.
 	case j.Update.AwaitsRegrouping():
 		return "the job's switch to secure aggregation waits " + why
 	}
-	return "no further round opens, because an approved update restricts the job terms " +
-		"and waits " + why
+	return "no new round can start until an approved update that restricts the job terms takes " +
+		"effect; the update waits " + why
 }
 
 // DescribeUpdate describes what a job's pending update changes and when it takes effect. The result

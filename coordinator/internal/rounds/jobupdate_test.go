@@ -25,7 +25,7 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 			l.says(node, &choirv1.PollRequest{Protocol: protocol.V3})
 		}
 		why := l.WhyHeldByUpdate(t.Context(), s, j)
-		if !strings.Contains(why, "no further round opens") || !strings.Contains(why, "upgrade a, b") {
+		if !strings.Contains(why, "no new round can start") || !strings.Contains(why, "upgrade a, b") {
 			t.Errorf("the reason is %q", why)
 		}
 		j.Wakes = 1 // a run is due, but the leader must keep waiting

@@ -414,6 +414,7 @@ func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	}
 	slices.Sort(used)
 	return &uncountedError{skip: true, abandonError: abandonf(
-		"the round was already unmasked before the restore, according to %s",
+		"the round cannot be repeated, because it was already unmasked before the backup was restored "+
+			"(reported by %s)",
 		firstNames(slices.Compact(used)))}
 }

@@ -25,6 +25,7 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 // would drop precisely the largest updates.
 func overflowError(group int) error {
 	return &uncountedError{wrapped: true, abandonError: abandonf(
-		"group %d: %v because its updates grew; the next round uses the exact encoding",
+		"group %d: %v because the group's updates have become larger; the next round uses the exact "+
+			"encoding",
 		group+1, secagg.ErrWrapped)}
 }

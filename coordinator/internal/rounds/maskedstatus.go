@@ -99,8 +99,8 @@ func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 			func(m secagg.Member) bool { return m.Evaluated }) && sharers != 0 {
 			blind++
 			text = fmt.Sprintf("%d of %d groups send zeros instead of evaluations, because too few of "+
-				"their nodes have validation rows to conceal individual results; among any %d nodes of a "+
-				"group, at least %d must have validation rows",
+				"their nodes have validation rows to conceal individual results. In every subset of %d nodes "+
+				"of a group, at least %d must have validation rows",
 				blind, len(k.roster.Groups), g.Threshold(), g.HideAmong+g.Colluders)
 		}
 	}

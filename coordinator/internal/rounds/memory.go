@@ -72,7 +72,7 @@ func (m *Memory) checkNeed(n memoryNeed) error {
 			"in memory", n.updates)
 	}
 	return fmt.Errorf("the job needs about %s of memory on a coordinator, but %s has %s; give the "+
-		"coordinator more memory (its memory setting declares the amount), or %s",
+		"coordinator more memory and raise its memory setting, or %s",
 		memory.FormatSize(baseMemory+n.bytes), m.jobs.blobs.Self, memory.FormatSize(has), fix)
 }
 

@@ -102,8 +102,8 @@ func (m *merger) add(r *canon.Reader, b state.Batch) (err error) {
 			return m.addSum(plain, size, b)
 		})
 	default:
-		err = fmt.Errorf("batch format %d is unknown, or holds only a sum although the algorithm needs "+
-			"individual updates", form)
+		err = fmt.Errorf("cannot use batch format %d: either the format is unknown, or the batch holds "+
+			"only a sum and the algorithm needs individual updates", form)
 	}
 	if err == nil {
 		err = r.Close()

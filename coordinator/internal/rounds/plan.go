@@ -25,7 +25,8 @@ func (rs *Rounds) plan(
 		s := rs.Today(rs.Replica.State())
 		j := s.Jobs[name]
 		if !HasWork(j) {
-			return nil, fmt.Errorf("plan job %s, which is not running: %w", name, state.ErrStale)
+			return nil, fmt.Errorf("cannot plan a round, because job %s is not running: %w",
+				name, state.ErrStale)
 		}
 		job := j.MustSpec()
 		key, kind, ok := j.Next(job)

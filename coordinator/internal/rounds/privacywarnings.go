@@ -34,9 +34,9 @@ func privateJobWarnings(s *state.State, j *state.Job, spec *choirv1.JobSpec) (al
 	case spec.Start == nil && len(spec.StartModel) > 0:
 		all = append(all, "epsilon does not cover what the job's initial weights have already learnt")
 	case isServed && !s.IsPrivate(served):
-		all = append(all, fmt.Sprintf("release %d of %s is not private, so the job does not start from "+
-			"it and does not have to outperform it; nodes keep serving it until the job's first release "+
-			"replaces it",
+		all = append(all, fmt.Sprintf("release %d of %s is not private, so the job neither starts from "+
+			"that release nor has to outperform it. Nodes keep serving that release until the job "+
+			"publishes its first one",
 			served.Version, served.Model))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
@@ -62,9 +62,9 @@ func maskedJobWarnings(s *state.State, j *state.Job) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s have sent unmasked reports about the same rows. Coordinators "+
-		"can subtract such reports, including future ones, from masked sums, which can reveal the "+
-		"label totals, evaluations and statistics of the other nodes. The other nodes get a fixed set "+
-		"only if there are at least %d of them",
+		"can subtract such reports, including future ones, from masked sums. This can reveal the label "+
+		"totals, evaluations and statistics of the remaining nodes. The remaining nodes are therefore "+
+		"placed in a fixed set only if there are at least %d of them",
 		firstNames(plain), j.SmallestSet())}
 }
 
@@ -81,8 +81,9 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	if len(plain) == 0 || max(len(hidden), len(seen)) >= smallest {
 		return ""
 	}
-	return fmt.Sprintf("secure aggregation needs either %d nodes that have all trained without it "+
-		"or %[1]d nodes that never have, but the job has %d and %d, respectively",
+	return fmt.Sprintf("secure aggregation needs either %d nodes that have trained unmasked before "+
+		"or %[1]d nodes that have never trained unmasked; the job has only %d of the first kind and %d "+
+		"of the second",
 		smallest, len(seen), len(hidden))
 }
 
@@ -100,7 +101,7 @@ func PlainJobWarnings(s *state.State, j *state.Job) []string {
 	}
 	slices.Sort(hidden)
 	return []string{fmt.Sprintf("so far, %s have reported on these rows only with secure "+
-		"aggregation. Coordinators can subtract this job's unmasked reports from the masked sums and "+
-		"so derive the label totals, evaluations and statistics even of a node that declines this job. "+
-		"This cannot be undone; to stop the job, run choir job stop %s", firstNames(hidden), j.Name)}
+		"aggregation. Coordinators can subtract this job's unmasked reports from the masked sums. This "+
+		"reveals a node's label totals, evaluations and statistics, even if the node declines this "+
+		"job. This cannot be undone; to stop the job, run choir job stop %s", firstNames(hidden), j.Name)}
 }

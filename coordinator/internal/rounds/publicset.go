@@ -64,8 +64,8 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 		case len(rows) == 0:
 			return fmt.Errorf("%s: the file has no rows", s.field)
 		case s.field == "public" && p.rootSize > len(rows):
-			return fmt.Errorf("robust: root is %d, but the file in public has only %d rows; omit root to "+
-				"use all of them",
+			return fmt.Errorf("robust: root is %d, but the file of public rows has only %d rows; omit "+
+				"root to use all rows",
 				p.rootSize, len(rows))
 		}
 	}

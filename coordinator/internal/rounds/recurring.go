@@ -183,23 +183,23 @@ func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string 
 		return nil
 	case spec.EveryMs > 0 && len(spec.Validation) > 0 && len(spec.Schema) > 0 &&
 		!j.Declared().Privacy.Protects():
-		return []string{"the job is evaluated on its public validation rows rather than by the nodes, " +
-			"so it trains on all rows, keeps its statistics and does not count values that its schema " +
-			"omits; to adapt to the newest rows, remove validation from the job file and run choir " +
-			"job update " +
+		return []string{"the job is evaluated on its public validation rows rather than by the nodes. " +
+			"As a result, it trains on all rows, keeps its statistics and does not count values that are " +
+			"missing from its schema. To make the job adapt to the newest rows, remove validation from " +
+			"the job file and run choir job update " +
 			j.Name + " FILE"}
 	case !s.RunsByPlan(j):
 		return nil
 	case !j.MayRenew():
-		return []string{"the job terms do not allow new statistics, windows of recent rows or trials, " +
-			"so the job trains on all rows and keeps its initial statistics; to allow them, run choir " +
-			"job update " + j.Name +
+		return []string{"the job trains on all rows and keeps its initial statistics, because the job " +
+			"terms do not allow new statistics, windows of recent rows or trials; to allow these " +
+			"features, run choir job update " + j.Name +
 			" FILE --renew-statistics"}
 	}
 	switch older := olderNodes(s, spec, all); {
 	case skipsPlansFor(s, spec, older):
-		return []string{"the job trains on all rows and keeps its statistics, because some nodes run a " +
-			"version of choir that cannot train on recent rows only or renew statistics; " +
+		return []string{"the job trains on all rows and keeps its statistics, because some nodes run " +
+			"an older version of choir that supports neither windows of recent rows nor new statistics; " +
 			"upgrade " + firstNames(older)}
 	case len(older) > 0:
 		return []string{"the job trains on recent rows only, and excludes nodes whose version of choir " +

@@ -222,7 +222,7 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 		return reasons.New(reasons.AwaitsBudget, there, a.free, joinNames(a.reservingJobs),
 			a.reserved, minCohort)
 	case a.free < minCohort:
-		lack = fmt.Sprintf("%s%s, with budget left: %d; the minimum cohort is %d", there,
+		lack = fmt.Sprintf("%s%s, nodes with budget left: %d; the minimum cohort is %d", there,
 			a.working(), a.free, minCohort)
 	case a.present < want && spec.Goal == 0:
 		lack = fmt.Sprintf("%s%s; the round needs %d of the %d nodes seen recently", there, a.working(),

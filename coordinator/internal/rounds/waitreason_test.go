@@ -59,7 +59,7 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 			state.Node{Reserved: 1}, "abc", ""},
 		{"spent, and the others are away", spec(1, 2, 0), other(statistics, state.PhaseClosed),
 			state.Node{Spent: 1}, state.Node{}, "ac",
-			"waits for nodes: 2 of the 3 eligible nodes are present, with budget left: 1; " +
+			"waits for nodes: 2 of the 3 eligible nodes are present, nodes with budget left: 1; " +
 				"the minimum cohort is 2"},
 		{"at work", spec(0, 2, 0), other(train, state.PhaseOpen), state.Node{}, state.Node{}, "c",
 			"waits for nodes: 1 of the 3 eligible nodes are present, busy with other: 2; the " +

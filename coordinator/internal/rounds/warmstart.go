@@ -212,14 +212,15 @@ func schemaDifference(a, b *schemas.Schema) string {
 	for i := range min(len(a.Columns), len(b.Columns)) {
 		if x, y := encoded(a.Columns[i]), encoded(b.Columns[i]); x != y {
 			if len(x)+len(y) > 2000 { // the text must fit in a gRPC status
-				return fmt.Sprintf("column %s with %d listed values differs from %s with %d",
+				return fmt.Sprintf("column %s (%d listed values) differs from column %s (%d listed values)",
 					a.Columns[i].Name, len(a.Columns[i].Categories),
 					b.Columns[i].Name, len(b.Columns[i].Categories))
 			}
 			return fmt.Sprintf("column %s instead of %s", x, y)
 		}
 	}
-	return fmt.Sprintf("%s with %d columns instead of %s with %d", a.Name, len(a.Columns), b.Name,
+	return fmt.Sprintf("schema %s with %d columns instead of schema %s with %d columns",
+		a.Name, len(a.Columns), b.Name,
 		len(b.Columns))
 }
 

@@ -34,8 +34,8 @@ func CheckFreeform(key string, values map[string]any) error {
 		return Errorf(key, ": %w", err)
 	}
 	if len(values) > maxFreeformKeys || len(b) > maxFreeformBytes {
-		return Errorf(key, " has %d values in %d bytes; expected at most %d values in %d bytes; put "+
-			"larger settings in a file that the trainer reads",
+		return Errorf(key, " has %d values that total %d bytes; the limits are %d values and %d bytes; "+
+			"put larger settings in a file that the trainer reads",
 			len(values), len(b), maxFreeformKeys, maxFreeformBytes)
 	}
 	return nil

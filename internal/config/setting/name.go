@@ -15,7 +15,8 @@ func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
 		hint := ""
 		if len(name) != utf8.RuneCountInString(name) {
-			hint = "; for an existing name in another script, use the identifier that -o json shows"
+			hint = "; if you mean an existing name with non-ASCII characters, use the identifier that -o " +
+				"json shows"
 		}
 		return fmt.Errorf("%q: expected 1 to 63 characters from a-z, 0-9, '.', '_' and '-', starting "+
 			"with a letter or digit%s", name, hint)

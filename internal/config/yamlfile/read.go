@@ -180,8 +180,8 @@ func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefaul
 
 // zeroError returns the message that explains why an explicit 0 is rejected.
 func zeroError(zeroDefault string) string {
-	return fmt.Sprintf("0 would select the default, %s; omit the key to use the default, or use a "+
-		"value greater than 0", zeroDefault)
+	return fmt.Sprintf("0 is not allowed, because it would be replaced by the default, %s; omit the "+
+		"key to use the default, or use a value greater than 0", zeroDefault)
 }
 
 func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {

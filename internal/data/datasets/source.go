@@ -45,7 +45,8 @@ func (s *Source) Begin(rng *rand.Rand) {
 // Read fills x and y with the features and labels of the next len(y) rows.
 func (s *Source) Read(x, y []float32) error {
 	if len(y) > len(s.left) || len(x) != len(y)*s.width {
-		return fmt.Errorf("cannot read %d values and %d labels from %d remaining rows with %d features",
+		return fmt.Errorf("cannot read %d values and %d labels: the source has %d remaining rows with "+
+			"%d features each",
 			len(x), len(y), len(s.left), s.width)
 	}
 	s.batch = s.batch[:0]

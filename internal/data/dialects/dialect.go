@@ -127,8 +127,9 @@ func (d Dialect) conflictNote(earlier Dialect) string {
 	if d.Odd == earlier.Odd || d.Odd == (OddForms{}) {
 		return ""
 	}
-	return fmt.Sprintf("unlike earlier files, one file was read as %s; the table saves this format "+
-		"only if the next file uses it too; until then, it rejects files that can be read both ways",
+	return fmt.Sprintf("unlike earlier files, one file was read as %s. The table switches to this "+
+		"format only if the next file uses it too. Until then, files that are valid in both formats "+
+		"are rejected as ambiguous",
 		d.Odd)
 }
 

@@ -91,7 +91,8 @@ func (g *Growth) Absent() []int { return g.absent }
 func (g *Growth) Set(row schemas.Row, column string, v any) error {
 	k := schemas.ColumnIndex(g.schema, column)
 	if k < 0 || len(row) != g.places[len(g.schema.Columns)] {
-		return fmt.Errorf("the row has no column %s of schema %s", schemas.Quoted(column),
+		return fmt.Errorf("cannot set column %s: the column or the row does not belong to schema %s",
+			schemas.Quoted(column),
 			g.schema.Name)
 	}
 	defer g.commit()
@@ -263,7 +264,8 @@ func (g *Growth) word(k int, text string) (float64, error) {
 			schemas.Quoted(text),
 			len(text))
 	}
-	return 0, fmt.Errorf("%s is not one of the column's %d values, and the column cannot hold more",
+	return 0, fmt.Errorf("%s is not one of the column's %d values, and the column has reached its "+
+		"limit of distinct values",
 		schemas.Quoted(text), len(schemas.WithoutPlaceholders(c.Categories)))
 }
 

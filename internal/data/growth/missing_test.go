@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-const nullHint = "if a word is a real value, add it to the column's categories; if it means " +
-	"missing, list it in --missing"
+const nullHint = "if such a word is a real value, add it to the column's categories; " +
+	"if it marks a missing value, list it in --missing"
 
 func TestWordsForMissingValuesAreReported(t *testing.T) {
 	s := growing(grownKind)

@@ -49,8 +49,8 @@ func (g *Growth) Grown() (all Grown) {
 				one.Why += "; "
 			}
 			one.Why += schemas.QuotedList(n.first) +
-				": if a word is a real value, add it to the column's categories; if it means missing, list " +
-				"it in --missing"
+				": if such a word is a real value, add it to the column's categories; if it marks a missing " +
+				"value, list it in --missing"
 		}
 		if one.Added+one.Unknown > 0 || one.Range != nil {
 			all = append(all, one)

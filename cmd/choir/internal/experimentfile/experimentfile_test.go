@@ -65,7 +65,8 @@ func TestErrorsNameFlagOrLine(t *testing.T) {
 // A section whose values are all zero is rejected if that would mean the default, whether it comes
 // from a file or from several flags.
 func TestSectionOfZerosIsRefused(t *testing.T) {
-	const want = "fleet.availability: 0 would select the default, nodes that are always available; " +
+	const want = "fleet.availability: 0 is not allowed, because it would be replaced by the " +
+		"default, nodes that are always available; " +
 		"omit the key to use the default, or use a value greater than 0"
 	for text, refused := range map[string]bool{
 		"{}": false, "{day: 0, night: 0.8}": false, "{night: 0.8, day: 0}": false, "{day: 0}": true,

@@ -96,7 +96,7 @@ func TestExperimentFileThatIsNoJob(t *testing.T) {
 func TestErrorsUseExperimentKeys(t *testing.T) {
 	for text, want := range map[string]string{
 		"data: {}\ncohort: {nodes: 1}\n":           "goal 1 is below minimum_cohort 2",
-		"data: {}\nfleet: {over_selection: 0.3}\n": "over_selection_percent is 30, but goal 0",
+		"data: {}\nfleet: {over_selection: 0.3}\n": "over_selection_percent is 30, but has no effect",
 	} {
 		path := written(t, "x.yaml", text)
 		_, err := Read(path, Overrides{Schema: filepath.Join(filepath.Dir(path), "toy.yaml")},

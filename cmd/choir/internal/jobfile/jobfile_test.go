@@ -63,7 +63,7 @@ func TestJobFileErrors(t *testing.T) {
 			"job.yaml:3: where: label a is listed twice"},
 		{"goal", job + "goal: 1\n", schema, "job.yaml:3: goal 1 is below minimum_cohort 2"},
 		{"over-selection", job + "over_selection_percent: 10\n", schema,
-			"job.yaml:3: over_selection_percent is 10, but goal 0"},
+			"job.yaml:3: over_selection_percent is 10, but has no effect"},
 		{"clip", job + "privacy:\n  clip: 1e-9\n", schema,
 			"job.yaml:4: privacy: clip is 1e-09; expected at least"},
 		{"students", job + "student_rows: 0\n", schema,

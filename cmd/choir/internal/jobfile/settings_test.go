@@ -35,7 +35,7 @@ func TestSettingsForTrainers(t *testing.T) {
 		"{a: [1]}": "expected a string, a number", "{a: ~}": "expected a string, a number",
 		"{a: .nan}":             "expected a number",
 		"{a: 9007199254740993}": "put it in quotes", "{a b: 1}": `the name "a b"`,
-		"{a: " + strings.Repeat("x", 5000) + "}": "expected at most 64 values in 4096",
+		"{a: " + strings.Repeat("x", 5000) + "}": "the limits are 64 values and 4096",
 		"{a: 1}":                                 "trainer",
 	} {
 		j, err := readSettings(t, "architecture: {name: mlp}\nsettings: "+settings)

@@ -39,8 +39,9 @@ func PrintTableRows(w io.Writer, tables []store.Table) {
 		}
 		if len(table.Doubts) > 0 {
 			fmt.Fprintln(w, "hint: if those rows are correct, send them again with --as-is (over HTTP, "+
-				"?as_is). Otherwise send corrected rows with the same keys. If the table has no key, remove "+
-				"the whole import with choir data delete; all rows sent over HTTP count as one import")
+				"add ?as_is to the URL). If they are wrong, send corrected rows with the same keys. If the "+
+				"table has no key column, remove the whole import with choir data delete instead (all rows "+
+				"sent over HTTP count as one import)")
 		}
 	}
 }

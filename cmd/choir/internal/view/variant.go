@@ -25,7 +25,7 @@ func WithheldHint(job string, variants []Variant) string {
 			"validation file"
 	case m.Examples == 0:
 		return "import validation rows on more nodes: " + retryHint +
-			"; a trainer without a schema needs an evaluator instead"
+			"; if the job has an external trainer and no schema, configure an evaluator instead"
 	case m.Nodes == 0: // measured on the job's public validation set
 		return "the job's validation file has only one class; submit the job under another name with " +
 			"a file that has both"

@@ -61,7 +61,7 @@ func TestQualityNamesABetterRound(t *testing.T) {
 func TestWithheldHints(t *testing.T) {
 	for want, metrics := range map[string]metricfmt.Quality{
 		"on more nodes": {}, "file has only one class": {Examples: 5},
-		"rows of the other": {Examples: 5, Nodes: 3}, "needs an evaluator": {},
+		"rows of the other": {Examples: 5, Nodes: 3}, "configure an evaluator": {},
 	} {
 		if got := view.WithheldHint("j",
 			[]view.Variant{{Name: "float32", Metrics: metrics}}); !strings.Contains(got, want) {

@@ -70,7 +70,8 @@ func TestGridCombinations(t *testing.T) {
 		{gridFlags{Experiments: []string{"quick"}, Grid: []string{"roundz=1"}},
 			`--grid roundz: unknown key "roundz"`},
 		{gridFlags{Experiments: []string{"quick"}, Grid: []string{"cohort.share=0.1,0"}},
-			`--grid cohort.share: 0 would select the default, the whole fleet`},
+			"--grid cohort.share: 0 is not allowed, because it would be replaced by the default, " +
+				"the whole fleet"},
 		{gridFlags{Experiments: []string{"quick"}, Grid: []string{"rounds=1,1"}},
 			`the sweep contains quick rounds=1 with seed 0 twice`},
 		{gridFlags{Experiments: []string{"quick"},
