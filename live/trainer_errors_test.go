@@ -82,7 +82,7 @@ func TestTrainerSharesErrors(t *testing.T) {
 		"\n  train: ValueError:  [2Jcustomer-n1")
 	lacks("n2's status", s.prints("node status --config n2.yaml", "customer-n2"), "operators")
 	lacks("n3's status", s.prints("node status --config n3.yaml",
-		"are not shared despite share_errors, because its owner has set report: false"), "operators")
+		"are not shared, because its owner has set report: false"), "operators")
 
 	const root = " --root-key root.key --passphrase-file pass"
 	s.prints("credential create auditor --name ann --out ann" + root)

@@ -123,8 +123,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	switch {
 	case a.Model != "" || a.Personal != nil:
 		return spec, setting.Errorf("architecture",
-			": the keys \"model\" and \"personal\" require name: external, and only jobs and experiments "+
-				"can train an external model")
+			": the keys \"model\" and \"personal\" are valid only with name: external (an external model "+
+				"can be trained only in a job or an experiment)")
 	case a.Name != "" && a.Layers != nil:
 		return spec, setting.At("architecture.name",
 			errors.New("architecture: both name and layers are set; set only one of them"))
@@ -137,8 +137,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 			a.Name)
 	case a.Name == "" && a.Layers == nil && a.Frozen != nil:
 		return spec, setting.Errorf("architecture.frozen",
-			" is set, but the architecture has no layers; set start to a release, or set "+
-				"architecture.name or architecture.layers")
+			" is set, but the architecture has no layers to freeze; set architecture.name or "+
+				"architecture.layers, or use start to continue from a release")
 	case a.Name == "" && a.Layers == nil:
 		return spec, setting.Errorf("architecture", ": set either name or layers")
 	}

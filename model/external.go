@@ -153,7 +153,7 @@ func (m trainerFormat) native() (_ *Model, err error) {
 	case len(e.Personal) > 0:
 		err = errors.New("the model has personal tensors, whose values differ on each node")
 	case len(e.Frozen) > 0:
-		err = errors.New("only the trainers have the values of the model's frozen tensors")
+		err = errors.New("the model has frozen tensors, whose values are stored only by the trainers")
 	case e.Layers != nil:
 		native.Network, native.Params, err = m.fromLayers()
 	default:

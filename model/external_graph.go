@@ -34,8 +34,9 @@ func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 
 func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, error) {
 	if g.Metadata[graphParityProperty] != "true" {
-		return nil, nil, errors.New("the model's ONNX graph may not match the trainer's predictions: " +
-			"the trainer uses a predictor function, hooks or branches, or an older choir.py saved the model")
+		return nil, nil, errors.New("the model's ONNX graph may not match the trainer's predictions; " +
+			"either the trainer uses a predictor function, hooks or branches, or the model was saved by " +
+			"an older version of choir.py")
 	}
 	in := importer.InputOf(m.Schema)
 	in.Numbers = true

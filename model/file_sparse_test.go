@@ -92,7 +92,7 @@ func TestSparseFileRefuses(t *testing.T) {
 			encoded(append(slices.Clone(kept), 1), changed(mask, last, mask[last]|0x80), name)},
 		{"a zero", "is 0", encoded(changed(kept, 3, 0), mask, name)},
 		{"-128", "-128", encoded(changed(kept, 3, 0x80), mask, name)},
-		{"no smaller", "no smaller", encoded(full, all, name)},
+		{"no smaller", "saves no space", encoded(full, all, name)},
 		{"a short mask", "expected U8 [13]", encoded(kept, mask[1:], name)},
 		{"a mask of another tensor", "tensor", encoded(kept, mask, "layers.2.mask")},
 	} {

@@ -90,8 +90,8 @@ func (from ONNXSource) warn(find func() []string) {
 func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 	switch own := g.Metadata[onnx.Description] != ""; {
 	case len(from.Codes) > 0 && (own || from.Schema == nil):
-		return nil, errors.New("category codes can be specified only for a model that choir did not " +
-			"export, and only together with a schema")
+		return nil, errors.New("category codes require a schema, and cannot be used with a model that " +
+			"choir exported")
 	case own:
 		return from.reimportExported(g)
 	case from.Schema == nil:

@@ -30,7 +30,7 @@ func TestCompileRefuses(t *testing.T) {
 			Kind: "flatten"}, dense),
 		"layer dense2: the layer name must be unique": of(LayerSpec{Name: "dense2",
 			Kind: "flatten"}, dense),
-		`layer dense1: from lists "later", which is neither`: of(LayerSpec{Kind: "dense", Units: 2,
+		`layer dense1: the from setting lists "later"`: of(LayerSpec{Kind: "dense", Units: 2,
 			From: []string{"later"}}),
 		"layer dense1: the number of inputs is 2; expected one": of(LayerSpec{Kind: "dense", Units: 2,
 			From: []string{"input", "input"}}),

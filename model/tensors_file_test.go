@@ -91,7 +91,7 @@ func TestReadTensors(t *testing.T) {
 	}
 	if _, err := alike.ReadTensors(foreign(rename("b.bias", "b.weight", "a.bias",
 		"a.weight")...)); err == nil ||
-		!strings.Contains(err.Error(), "no tensor with another name can be matched") {
+		!strings.Contains(err.Error(), "cannot be identified unambiguously") {
 		t.Errorf("two tensors of one shape: %v", err)
 	}
 }

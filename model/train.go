@@ -199,7 +199,8 @@ func (t *Trainer) LossFrom(params []float32, from Source) (float64, error) {
 }
 
 var errNoLoss = errors.New(
-	"loss: counts and trees have no training loss; create a Trainer for Network.Trained instead")
+	"loss: counts models and tree models have no training loss; create a Trainer for " +
+		"Network.Trained instead")
 
 // Touched returns, in order, the parameter ranges that the last call to Train may have changed.
 // These are all parameters except frozen layers and embedding rows that no example used. The result

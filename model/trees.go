@@ -47,5 +47,6 @@ func (a Architecture) checkTrees() error {
 	}
 	return cmp.Or(setting.In("architecture", families.CheckTrees(a.familyLayer())),
 		setting.Errorf("architecture.name",
-			" is trees, which can read only binned columns of a schema; use a neural network for this data"))
+			" is trees, but trees require tabular data with a schema whose columns can be binned; use a "+
+				"neural network for this data"))
 }

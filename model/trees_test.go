@@ -163,7 +163,7 @@ func TestTreesRefuse(t *testing.T) {
 		}
 	}
 	if _, err := (Architecture{Name: TreesName}).For(nil).Spec([]int{4}, 1); err == nil ||
-		!strings.Contains(err.Error(), "columns of a schema") {
+		!strings.Contains(err.Error(), "tabular data with a schema") {
 		t.Errorf("without a schema: %v", err)
 	}
 }

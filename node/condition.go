@@ -84,11 +84,12 @@ func (n *Node) trainerStatus() string {
 	case !n.deps.Trainer.ShareErrors:
 		return text
 	case n.withholdsMetrics():
-		return text + "; its last lines of output are not shared despite share_errors, because " +
+		return text + "; share_errors is set, but the trainer's last lines of output are not shared, " +
+			"because " +
 			cmp.Or(n.withheldReason(), withheldByPolicy)
 	}
-	return text + "; if it fails, operators see its last lines of output, which may contain rows " +
-		"(share_errors)"
+	return text + "; share_errors is set, so if the trainer fails, operators see its last lines of " +
+		"output, which may contain rows"
 }
 
 const withheldByPolicy = "the coordinators' policy allows no metrics"

@@ -291,9 +291,9 @@ func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, 
 		store.ErasedFileName, store.TablesDir + "/*/" + store.FileName, masking.Dir + "/*"},
 		identity.TrustFiles()...)
 	if err := seal.KeyLost(keys, dir, sealed...); err != nil {
-		return nil, fmt.Errorf("%w: restore a copy of %s, or this node's identity and data are lost; "+
-			"if you have no copy, start again with an empty directory, a new name and a new token, then "+
-			"restore a data backup", err, keys)
+		return nil, fmt.Errorf("%w: restore a copy of %s. Without a copy, this node's identity and "+
+			"data are lost; in that case, start again with an empty directory, a new name and a new "+
+			"token, then restore a data backup", err, keys)
 	}
 	return open(keys)
 }

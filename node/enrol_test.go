@@ -236,7 +236,7 @@ func TestEnrolTrustsTheTokenOnly(t *testing.T) {
 					return &choirv1.EnrolReply{Chain: certify(foreign, r.Name, r.PublicKey),
 						Root: foreign.Root.Certificate().Raw}, nil
 				}})
-		}, "response is neither the token's root"},
+		}, "response matches neither the token's root"},
 		"certificate of another root": {func(p, foreign *testFederation) {
 			p.Coordinator("c1",
 				&fedtest.Service{OnEnrol: func(_ context.Context, r *choirv1.EnrolRequest) (*choirv1.EnrolReply,
@@ -328,7 +328,7 @@ func TestDamagedIdentityIsRefused(t *testing.T) {
 		nodetest.WriteFile(t, filepath.Join(dir, "spare", "identity"), b)
 		_, err := New(configIn(dir), p.deps())
 		nodetest.WantError(t, err, "identity in "+dir, "failed its integrity check",
-			"damaged or was encrypted with different keys")
+			"damaged or does not match the directory's encryption keys")
 	}
 	for at := 0; at < len(whole); at += 41 {
 		b := bytes.Clone(whole)

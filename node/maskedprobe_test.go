@@ -25,7 +25,7 @@ func TestGuardOneProbeForAnUpdate(t *testing.T) {
 			c.ask(m, a.Task, stepProbe, make([]byte, 1000*i))
 		}
 		c.settle()
-		c.wantDecline(early, a.Task, stepProbe, "step probe after step confirm")
+		c.wantDecline(early, a.Task, stepProbe, "(probe after confirm)")
 		c.wantDecline(restarted, a.Task, stepProbe, "the node has restarted")
 
 		probes := a.all(stepProbe)
@@ -34,6 +34,6 @@ func TestGuardOneProbeForAnUpdate(t *testing.T) {
 		}
 		c.ask(all[0], a.Task, stepProbe+1, nil)
 		c.settle()
-		c.wantDecline(all[0], a.Task, stepProbe+1, "after step probe")
+		c.wantDecline(all[0], a.Task, stepProbe+1, "after probe)")
 	})
 }

@@ -110,8 +110,8 @@ func TestCheckSpecNamesTheColumnThatDoesNotFit(t *testing.T) {
 	)
 	checkSpecs(t, usual, []checkedSpec{
 		{"several classes", "", rows(age+","+kinds, "y")},
-		{"ids", "schema shop: label item is an id, which models predict from a history; " +
-			"add a column of kind sequence with of: item",
+		{"ids", "schema shop: label item is an id, so the model needs a history of " +
+			"earlier items; either (1) add a column of kind sequence with of: item",
 			rows(age+","+item, "item")},
 		{"a text for a perceptron",
 			"architecture: name is mlp, which does not read column question of kind text; use text",

@@ -45,8 +45,8 @@ func Generate(m *model.Model, prefix string) (Files, error) {
 
 func generate(m *model.Model, prefix string) (Files, error) {
 	if err := schemas.WithoutEncoder(m.Schema, "a C file"); err != nil {
-		return Files{}, fmt.Errorf("%w; such a student can be exported to ONNX or a web page, but C "+
-			"export does not support text columns", err)
+		return Files{}, fmt.Errorf("%w; the student model can be exported to ONNX or a web page, but "+
+			"not to C, because C export does not support text columns", err)
 	}
 	m, err := m.Native()
 	if err != nil {

@@ -48,8 +48,8 @@ func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 	for _, c := range s.Columns {
 		switch by := c.Name == features[from].By; {
 		case by && !c.Owner:
-			return nil, fmt.Errorf("column %s identifies the customer whose history is used, and must "+
-				"stay on the node; set owner: true", c.Name)
+			return nil, fmt.Errorf("column %s identifies the customer, so its values must stay on the "+
+				"node; set owner: true on this column", c.Name)
 		case (by || c.Kind == schemas.Time) && !c.Required:
 			return nil, fmt.Errorf("history %s needs column %s in every row; set required: true",
 				features[from].Name, c.Name)
@@ -71,19 +71,20 @@ func newNextItemTaskFromRows(label *schemas.Column, features []schemas.Column) (
 	switch {
 	case label.Hashed || len(label.Categories) > 0:
 		return nil, fmt.Errorf("label %s has named items, but a history stored in each row can hold "+
-			"only numbers; number the items from 1, or add %s", label.Name, gathered)
+			"only numbers; either number the items from 1, or add %s", label.Name, gathered)
 	case from < 0:
-		return nil, fmt.Errorf("label %s is an id, which models predict from a history; add %s, or a "+
-			"sequence column with max: %v that holds the history in each row",
+		return nil, fmt.Errorf("label %s is an id, so the model needs a history of earlier items; "+
+			"either (1) add %s, or (2) store the history in each row, in a sequence column with max: %v",
 			label.Name, gathered, int(label.Max))
 	case label.Min < 1:
-		return nil, fmt.Errorf("the ids of label %s start at %v, but those of history %s start at 1; "+
+		return nil, fmt.Errorf("the ids of label %s start at %v, but the ids of history %s start at 1; "+
 			"number the items from 1", label.Name, label.Min, features[from].Name)
 	}
 	to := from + features[from].Length
 	if other := slices.IndexFunc(features[to:], isHistory); other >= 0 {
-		return nil, fmt.Errorf("both %s and %s could be the history of label %s; give a larger max to "+
-			"the column that is not the history", features[from].Name, features[to+other].Name, label.Name)
+		return nil, fmt.Errorf("both %s and %s could be the history of label %s, because both have the "+
+			"same max as the label; increase max on the column that is not the history",
+			features[from].Name, features[to+other].Name, label.Name)
 	}
 	return nextItemTask{label: label, from: from, to: to, k: defaultTopK}, nil
 }

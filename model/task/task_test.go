@@ -211,8 +211,8 @@ func TestBetter(t *testing.T) {
 // If no task supports a label, the error names the label and explains what is required.
 func TestLabelsWithoutATask(t *testing.T) {
 	for label, want := range map[string]string{
-		`{"name":"y","kind":"id","min":1,"max":9}`: "label y is an id, which models predict from a " +
-			"history; add a column of kind sequence with of: y",
+		`{"name":"y","kind":"id","min":1,"max":9}`: "label y is an id, so the model needs a " +
+			"history of earlier items; either (1) add a column of kind sequence with of: y",
 		`{"name":"y","kind":"category","categories":["a"]}`: "label y has only one category",
 	} {
 		if _, err := Of(schema(t, label)); err == nil || !strings.Contains(err.Error(), want) {

@@ -16,7 +16,7 @@ func TestAWrittenHistoryIsTheSequenceWithTheLabelsMax(t *testing.T) {
 		t.Errorf("%+v, %v; want the features 3 and 4", taskUnderTest, err)
 	}
 	for want, columns := range map[string]string{
-		"or a sequence column with max: 9": sequence("a", 20) + label,
+		"in a sequence column with max: 9": sequence("a", 20) + label,
 		"both a and b":                     sequence("a", 9) + sequence("b", 9) + label,
 		"start at 0": sequence("a", 9) +
 			`{"name":"y","kind":"id","max":9,"required":true}`,

@@ -83,7 +83,8 @@ func (c Config) Validate() error {
 	}
 	if c.GRPC != "" && c.HTTP == "" {
 		return setting.Errorf("GRPC",
-			" is set without HTTP; the prediction server needs both addresses")
+			" is set without an HTTP address; the prediction server cannot serve gRPC alone, so set both "+
+				"addresses")
 	}
 	if _, err := parseOrigins(c.Origins); err != nil {
 		return setting.Errorf("Origins", " contains %w", err)

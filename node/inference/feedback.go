@@ -52,9 +52,9 @@ type FeedbackTaken struct {
 }
 
 // ErrUnknownPrediction means that a prediction is not in the server's cache of recent predictions.
-var ErrUnknownPrediction = errors.New("the prediction is not in the cache: its id is wrong, it " +
-	"is older than 24 hours or not among the last 100,000 predictions, or the node has restarted or " +
-	"deleted rows; include its inputs in the feedback")
+var ErrUnknownPrediction = errors.New("the prediction is not in the cache; include its inputs in " +
+	"the feedback. Possible causes: the id is wrong; the prediction is older than 24 hours or not " +
+	"among the last 100,000; the node has restarted or deleted rows")
 
 // addFeedback stores the outcome of a prediction in the node's table. Repeated feedback is stored
 // only once.
@@ -77,8 +77,8 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	if table == nil {
-		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data: "+
-			"there is no table with that name; create one with choir data schema FILE",
+		return nil, fmt.Errorf("model %s is for schema %s, but this node has no table with that name; "+
+			"create the table with choir data schema FILE",
 			m.Name, m.Schema.Name)
 	}
 	own := table.Schema()
@@ -177,7 +177,8 @@ func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*predic
 	}
 	if p != nil && p.rows == nil && len(f.Inputs) == 0 {
 		return nil, fmt.Errorf("prediction %s was made from the single tensor \"features\", which "+
-			"cannot be stored as a row; include its inputs in the feedback, one for each column",
+			"cannot be stored as a row; include the prediction's inputs in the feedback, with one input "+
+			"for each column",
 			f.PredictionID)
 	}
 	if len(f.Inputs) == 0 {

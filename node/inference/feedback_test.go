@@ -94,7 +94,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 		"two outcomes": {fmt.Sprintf(`{"prediction_id":%q,"outcome":[true,true]}`, id), 400,
 			"outcome: got 2 values for a prediction of 1 rows"},
 		"made from a tensor": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true}`, matrix), 400,
-			`made from the single tensor "features", which cannot be stored as a row; include its inputs`},
+			`made from the single tensor "features", which cannot be stored as a row; include the`},
 		"inputs that do not do": {fmt.Sprintf(`{"prediction_id":%q,"outcome":true,"inputs":[{"name":"shoe","datatype":"FP64","shape":[1],"data":[1]}]}`, otherID), 400, "input shoe: the schema has no such column"},
 	} {
 		w := ask(s.handler(), "POST", feedbackPath, c.body, s.token.show)
@@ -115,7 +115,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 		fmt.Sprintf(`{"prediction_id":%q,"outcome":true}`, predictionOf(t, other, nodetest.Request)),
 		other.token.show)
 	if w.Code != 400 ||
-		!strings.Contains(w.Body.String(), "is for schema toy, which does not match this node's data") {
+		!strings.Contains(w.Body.String(), "is for schema toy, but this node has no table with that name") {
 		t.Errorf("a store without the schema: %d %s", w.Code, w.Body)
 	}
 }

@@ -380,5 +380,5 @@ func TestGRPCBeyondLoopback(t *testing.T) {
 	nodetest.WantError(t, cfg.Validate(),
 		"GRPC is 0.0.0.0:8081; expected a loopback address such as 127.0.0.1:8090")
 	cfg.HTTP = ""
-	nodetest.WantError(t, cfg.Validate(), "GRPC is set without HTTP")
+	nodetest.WantError(t, cfg.Validate(), "GRPC is set without an HTTP address")
 }

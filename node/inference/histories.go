@@ -149,8 +149,8 @@ func (h *histories) complete(
 		items, unknownOwner := h.holdings.Complete(row, float64(now.Unix()))
 		has = append(has, items)
 		if unknownOwner {
-			warnings.Add(h.holdings.Owner, i, "this node has no rows for this customer with items that "+
-				"the model knows",
+			warnings.Add(h.holdings.Owner, i, "this node has no rows for this customer, or the model knows "+
+				"none of the items in those rows",
 				"predicted without a history")
 		}
 	}

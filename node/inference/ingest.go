@@ -161,18 +161,19 @@ var ingestErrors = []struct {
 	{store.ErrNotStored, http.StatusServiceUnavailable,
 		"send the batch again later; run choir node status to check for damage"},
 	{validate.ErrRejected, 0, "correct the batch; if it is already correct, add ?as_is"},
-	{validate.ErrTotals, 0, "send the batch without that row; if it is not a totals row, add ?as_is"},
+	{validate.ErrTotals, 0, "remove the totals row and send the batch again; if the row is ordinary " +
+		"data, add ?as_is"},
 	{validate.ErrThousands, 0, "specify the number format by showing how 1249.5 is written, such as " +
 		"?numbers=1,249.5"},
 	{validate.ErrDecimalComma, 0, "for a decimal comma, add ?numbers=1249,5"},
 	{schemas.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
 	{validate.ErrMissingWord, 0, "list the strings that mean a missing value, such as " +
 		"?missing=NA,NULL"},
-	{validate.ErrLabelWords, 0, "specify the label value that means an unknown outcome, such as " +
-		"?missing=open, or the value that means true, such as ?positive=ja"},
+	{validate.ErrLabelWords, 0, "specify what the label's values mean: for example, add " +
+		"?missing=open if \"open\" means an unknown outcome, or ?positive=ja if \"ja\" means true"},
 	{validate.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
-	{validate.ErrUnknownColumn, 0, "if this is another name for an existing column, add it to that " +
-		"column's aliases; otherwise list it under ignore in the schema"},
+	{validate.ErrUnknownColumn, 0, "if the unknown column is another name for an existing column, " +
+		"add the name to that column's aliases; otherwise list it under ignore in the schema"},
 	{schemas.ErrNewID, 0, "if the id is new, extend the schema with choir data schema FILE"},
 	{store.ErrNotImported, 0,
 		"correct the batch, or extend the schema with choir data schema FILE; a CSV batch must include " +

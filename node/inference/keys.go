@@ -14,7 +14,8 @@ var errNoKey = errors.New("the node's privacy policy requires a key for rows and
 	"because each duplicate of a row would spend privacy budget again")
 
 const noKeyHint = "add a column such as {name: id, key: true} with choir data schema FILE, and " +
-	"send it with each row and prediction; if no row is ever sent twice, set policy.keyless: allow"
+	"include the key in each row and prediction request. Alternatively, if no row is ever sent " +
+	"twice, set policy.keyless: allow"
 
 // checkKeyed returns an error if keys are required and the table has no key column.
 func (d *Deps) checkKeyed(own *schemas.Schema) error {

@@ -70,8 +70,9 @@ func (f *Feedback) byRow(n int, baskets bool) ([]any, error) {
 		values = []any{f.Outcome}
 	}
 	if len(values) != n {
-		return nil, fmt.Errorf("outcome: got %d values for a prediction of %d rows; select one row "+
-			"with the field row, or send null for outcomes that are not known yet", len(values), n)
+		return nil, fmt.Errorf("outcome: got %d values for a prediction of %d rows; send one value per "+
+			"row (null if the outcome is not known yet), or select one row with the \"row\" field",
+			len(values), n)
 	}
 	return values, nil
 }

@@ -29,7 +29,7 @@ func (s *Server) personalAdjuster(
 	case sharedAnswer:
 		return nil, nil
 	default:
-		return nil, fmt.Errorf("parameter answer is %.40q; expected shared or personal",
+		return nil, fmt.Errorf("the parameter \"answer\" is %.40q; expected shared or personal",
 			fmt.Sprint(asked))
 	}
 	if s.deps.Personal == nil || rows == nil {

@@ -23,7 +23,8 @@ func (s *Server) warnUnusedReplies() {
 	}
 	for label := range s.deps.Replies {
 		if label != "" && len(known) > 0 && !slices.Contains(known, label) {
-			s.deps.Log.Warn("replies has an entry for a label that no served model predicts", "label", label)
+			s.deps.Log.Warn("the replies setting has an entry for a label that no served model predicts",
+				"label", label)
 		}
 	}
 }

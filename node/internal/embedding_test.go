@@ -102,7 +102,7 @@ func TestStatusCountsHashedRows(t *testing.T) {
 	storetest.Import(t, tables.Main(), store.Train, texttest.CSV(0, 40))
 	table := texttest.Table(t, tables)
 	wantLines(t, table,
-		"table texts stores only hashes instead of texts for text in 40 rows; jobs with an "+
+		"table texts stores only hashes instead of texts for text in 40 rows, so jobs with an "+
 			"encoder skip these rows; import the files again to store the texts")
 	e := texttest.NewEncoders(t)
 	err := embedding.New(tables, e, slog.Default()).Finish(t.Context(), table, e.Schema, time.Hour)

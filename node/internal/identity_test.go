@@ -134,7 +134,7 @@ func TestClockBorrowsTime(t *testing.T) {
 		if !c.IsSuspect() {
 			t.Error("a day of difference raises no doubts")
 		}
-		nodetest.WantError(t, c.Sync(time.Now().Add(-day)), "which this node has verified")
+		nodetest.WantError(t, c.Sync(time.Now().Add(-day)), "but this node has verified")
 		if err := c.Sync(time.Now().Add(day)); err != nil || c.IsSuspect() {
 			t.Fatalf("the doubts remain: %v", err)
 		}

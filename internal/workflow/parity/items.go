@@ -53,9 +53,9 @@ func compareRankings(cfg Config, owned [][]int32) (Result, error) {
 	if len(fewest) == 0 {
 		return Result{}, nil
 	}
-	const hint = "check that the reference predictions are in row order and exclude only items that " +
-		"the customer already has. Also check that the original model received each history in choir's " +
-		"format: the items before the row's own item, newest last, padded with leading zeros"
+	const hint = "check that: (1) the reference predictions are in row order; (2) they exclude only " +
+		"items that the customer already has; (3) the original model received each history in choir's " +
+		"format (the items before the row's own item, newest last, padded with leading zeros)"
 	return Result{Mismatches: len(fewest), Examples: fewest[:min(len(fewest), maxExamples)],
 		Hint: hint}, nil
 }

@@ -8,8 +8,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-const sparseAdvice = "XGBoost treated zeros as missing values. Train the model on a dense array, " +
-	"or write zeros as empty fields in the validation rows and in every row to predict"
+const sparseAdvice = "XGBoost treated zeros as missing values. To fix this, either train the " +
+	"model on a dense array, or replace zeros with empty fields in the validation rows and in all " +
+	"prediction inputs"
 
 // isZero reports whether the model receives 0 for this column of the row.
 func (in input) isZero(row schemas.Row) bool {

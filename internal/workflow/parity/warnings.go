@@ -77,9 +77,9 @@ func outputWarning(m *model.Model, rows []schemas.Row) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("the model's outputs are interpreted as logits, but are between 0 and 1 on "+
-		"all %d sampled rows; if they are probabilities, export the model with .clamp(0, 1) as its "+
-		"last step", len(rows))
+	return fmt.Sprintf("the model's outputs may be probabilities (they are between 0 and 1 on all "+
+		"%d sampled rows), but choir interprets them as logits; if they are probabilities, export the "+
+		"model with .clamp(0, 1) as its last step", len(rows))
 }
 
 // FormatColumns formats column names as the prefix of a warning, such as "columns a, b".
@@ -107,8 +107,8 @@ func (in input) hasMissingInput(m *model.Model, row schemas.Row) bool {
 // and how to fix that. It returns "" if they are passed unchanged.
 func (in input) encodingMismatch() string {
 	if in.Hashed {
-		return "the graph receives choir's hash of each id; if the model was trained on the raw ids, " +
-			"remove hashed from the column in the schema"
+		return "choir hashes each id before passing it to the model; if the model was trained on the " +
+			"raw ids, remove the column's hashed setting from the schema"
 	}
 	first, hint := 0, "add the column to --codes"
 	if in.Kind == schemas.ID { // index 0 means a missing id
@@ -120,9 +120,9 @@ func (in input) encodingMismatch() string {
 	for place, name := range slices.Backward(in.Categories) {
 		number, _ := strconv.ParseFloat(name, 64)
 		if number != float64(first+place) {
-			return fmt.Sprintf("the categories are numbers, but unless the model file lists them, the "+
-				"model receives each one's index instead (%d for category %.40s); if the model was trained "+
-				"on the numbers themselves, %s",
+			return fmt.Sprintf("the categories are numbers, but the model receives each category's index "+
+				"instead (%d for category %.40s), unless the model file lists the categories. If the model "+
+				"was trained on the numbers themselves, %s",
 				first+place, name,
 				hint)
 		}

@@ -74,9 +74,10 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 func isDate(x float64) bool { return schemas.StoredTime(x).Year() >= 1980 }
 
 func lengthError(every string, dates bool) error {
-	want := "the time column contains plain numbers; expected a positive number, such as 1"
+	want := "the time column contains plain numbers, so --every must be a positive number, such as 1"
 	if dates {
-		want = "the time column contains dates; expected month, year, or a duration such as 6h, 1d or 7d"
+		want = "the time column contains dates, so --every must be month, year, or a duration such as " +
+			"6h, 1d or 7d"
 	}
 	return usererr.Usage(fmt.Sprintf("--every is %q, but %s", every, want), "")
 }

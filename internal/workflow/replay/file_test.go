@@ -54,9 +54,9 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 		{Source{Time: "year", Every: "0.5"}, "1995=1 | 1996.5=2 1997=3 2001=4"},
 
 		{Source{Every: "year"}, "all rows fall in a single period, 2026"},
-		{Source{Every: "7"}, "the time column contains dates; expected month, year, or a " +
+		{Source{Every: "7"}, "the time column contains dates, so --every must be month, year, or a " +
 			"duration such as"},
-		{Source{Every: "0d"}, "the time column contains dates; expected month, year, or a " +
+		{Source{Every: "0d"}, "the time column contains dates, so --every must be month, year, or a " +
 			"duration such as"},
 		{Source{Time: "year", Every: "1d"}, "the time column contains plain numbers"},
 		{Source{Time: "year", Every: "NaN"}, "the time column contains plain numbers"},

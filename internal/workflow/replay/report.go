@@ -18,7 +18,8 @@ func (r *Result) Summary() string {
 		way = "feedback"
 	}
 	return fmt.Sprintf(
-		"%s: %s to train the first model, then %s in %s (by %s from %s, every %s), delivered as %s to %s",
+		"%s: %s to train the first model, then %s in %s (by column %s, starting at %s, every %s), "+
+			"delivered as %s to %s",
 		r.Label, format.Count(r.FirstRows, "row"), format.Count(r.Rows, "row"),
 		format.Count(len(r.Periods), "period"), r.Time, r.Periods[0].Name, r.Every, way,
 		format.Count(r.Nodes, "node"))

@@ -47,8 +47,8 @@ func expand(setups []Setup, fidelity simulate.Fidelity) (cells []cell, _ error) 
 			if seen[c.digest] {
 				return nil, usererr.Usage(fmt.Sprintf("the sweep contains %s %s with seed %d twice",
 					s.Experiment.Name, s.Label, seed),
-					"remove the duplicate value or seed; if one flag overrides the setting that another flag "+
-						"varies, remove one of the two")
+					"remove the duplicate value or seed; if two flags change the same setting, remove one of "+
+						"the flags")
 			}
 			if len(cells) == MaxCells {
 				return nil, usererr.Usage(fmt.Sprintf("the sweep has more than %d cells", MaxCells),

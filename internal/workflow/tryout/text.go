@@ -27,8 +27,8 @@ func (r *Result) SplitNotes() (all []string) {
 			t.Column, t.From))
 	case t.Newest:
 		all = append(all, fmt.Sprintf("The test rows are each node's newest rows by %s. No single "+
-			"cutoff fits most nodes, so the federated model may train on rows that are newer than some "+
-			"test rows.", t.Column))
+			"cutoff time suits most nodes, so each node has its own. The federated model may therefore "+
+			"train on rows that are newer than some test rows.", t.Column))
 	case t.Column != "":
 		all = append(all, fmt.Sprintf("The test rows were chosen at random, because column %s has too "+
 			"few distinct times to hold out the newest rows.", t.Column))

@@ -67,8 +67,8 @@ func bindFeatures(features []feature, columns []classic.Column) ([]classic.Colum
 	if !slices.ContainsFunc(features, func(f feature) bool { return f.name != "" }) {
 		if len(features) != len(columns) {
 			return nil, fmt.Errorf("the model expects %d features, but the schema has %d besides the "+
-				"label; list the model's columns in the order used in training, and all other columns under "+
-				"ignore. If the columns were encoded before training, %s",
+				"label; in the schema, list the model's columns in the order used in training, and put all "+
+				"other columns under ignore. If the columns were encoded before training, %s",
 				len(features), len(columns), distilHint)
 		}
 		return columns, nil

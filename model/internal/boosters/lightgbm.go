@@ -63,7 +63,7 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 		factor /= float64(len(trees) / scores)
 	}
 	if members(trees) > min(maxMembers, baseMembers+int64(len(text))/2) {
-		return nil, unsupported(lightGBM, "this many categories in its splits")
+		return nil, unsupported(lightGBM, "so many categories in its tree splits")
 	}
 	for i, tree := range trees {
 		if err := tree.addTo(&b.trees, i%scores, factor); err != nil {
@@ -183,8 +183,9 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			at++
 		}
 		if at == len(bound) {
-			return fmt.Errorf("no column matches the model's categories %.40q; declare their column as a "+
-				"category in the schema, with the same spelling", categories[:min(len(categories), 5)])
+			return fmt.Errorf("no column matches the model's categories %.40q; in the schema, declare the "+
+				"column that holds these values as a category, and spell the values as the model does",
+				categories[:min(len(categories), 5)])
 		}
 		if !bound[at].Boolean {
 			b.features[at].categories = categories

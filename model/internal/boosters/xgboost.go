@@ -84,7 +84,8 @@ func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
 	// takes far more memory than file space.
 	const minBytes = 16
 	if bytes.Count(file, []byte("{")) > len(file)/minBytes {
-		return nil, malformed(xgboost, "it contains too many JSON objects for its size")
+		return nil, malformed(xgboost, "it contains more JSON objects than a valid file of this size "+
+			"can have")
 	}
 	var whole struct{ Learner xgbLearner }
 	if err := json.Unmarshal(replaceNonFinite(file), &whole); err != nil {
@@ -204,9 +205,10 @@ func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 		}
 	}
 	if beyondASCII && slices.Contains(listed, false) {
-		return nil, fmt.Errorf("column %s: the model file has categories that are not in the schema, "+
-			"and XGBoost may have corrupted their non-ASCII names; list all categories in the schema, or "+
-			"train the model on each category's index in the schema", column.Name)
+		return nil, fmt.Errorf("column %s: the model file has categories that are not in the schema "+
+			"(XGBoost may have corrupted names with non-ASCII characters); list all categories in the "+
+			"schema, or train the model on category indices (positions in the schema's list) instead "+
+			"of names", column.Name)
 	}
 	return names, nil
 }

@@ -212,8 +212,8 @@ func checkOperators(nodes []*onnxfile.Node) error {
 	}
 	way := unsupportedHint
 	if counts["TfIdfVectorizer"] > 0 {
-		way = "choir hashes words instead of storing a vocabulary, so set the column's kind to text " +
-			"and distil a student from the model's predictions with --teacher-outputs"
+		way = "choir cannot import a TF-IDF vocabulary, because it hashes words instead; set the " +
+			"column's kind to text, and distil a student from the model's predictions with --teacher-outputs"
 	}
 	return fmt.Errorf("unsupported operators: %s; %s", strings.Join(names[:min(len(names), 60)], ", "),
 		way)

@@ -42,8 +42,8 @@ func (r *graphReader) oneHot(n *onnxfile.Node, x value) (_ value, err error) {
 		f.strict = f.find(opImpute) < 0 && (f.table == nil || f.missingValue != f.missingValue)
 	}
 	if len(codes) == 0 || len(codes) > maxFeatures {
-		return x, errors.Join(err, fmt.Errorf("the encoder lists %d categories that have the same type "+
-			"as its input; expected at least one, and no more than the limit on features", len(codes)))
+		return x, errors.Join(err, fmt.Errorf("the encoder lists %d categories of its input's type; "+
+			"expected at least one, and at most the maximum number of features", len(codes)))
 	}
 	if f.text {
 		f.strict = !slices.ContainsFunc(codes, func(code float32) bool { return code != code })

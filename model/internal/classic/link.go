@@ -148,13 +148,13 @@ func (x value) link(numbers bool) (string, error) {
 	classes := strings.Contains(x.expr, "Concat") || x.expr == softmax || x.expr == probabilities
 	switch {
 	case !ok && numbers && !classes:
-		return "", fmt.Errorf("the graph computes %.200s from the model's scores z, but only z, exp(z) "+
-			"and sigmoid(z) are supported; distil a student from the model's predictions with "+
-			"--teacher-outputs",
+		return "", fmt.Errorf("the graph's output is %.200s, where z is the model's raw score, but "+
+			"only z, exp(z) and sigmoid(z) are supported; distil a student from the model's predictions "+
+			"with --teacher-outputs",
 			x.expr)
 	case !ok && numbers:
-		return "", fmt.Errorf("the label is numeric, but the graph is a classifier that computes "+
-			"%.200s from its scores z; import a regression model, or make the label a category", x.expr)
+		return "", fmt.Errorf("the label is numeric, but the graph is a classifier (it outputs %.200s, "+
+			"where z is the raw score); import a regression model, or make the label a category", x.expr)
 	case !ok:
 		return "", x.errPostOp()
 	}
@@ -162,7 +162,7 @@ func (x value) link(numbers bool) (string, error) {
 }
 
 func (x value) errPostOp() error {
-	return fmt.Errorf("the graph computes %.200s from the model's scores z, which is not a "+
-		"supported form of class logits or probabilities; distil a student from the model's "+
+	return fmt.Errorf("the graph's output is %.200s, where z is the model's raw score; this is not "+
+		"a supported form of class logits or probabilities, so distil a student from the model's "+
 		"predictions with --teacher-outputs", x.expr)
 }

@@ -111,8 +111,8 @@ func newCounts(s nn.Spec) (*counts, error) {
 			"recommend: neural",
 			l.Units-1, MaxCountedItems)
 	case !placed || s.Loss != "softmax":
-		return nil, errors.New("a counts layer must read the input, a mix-counts layer must read the " +
-			"input and the previous layer, and both require the softmax loss")
+		return nil, errors.New("invalid counts model; check that: (1) a counts layer reads the input; " +
+			"(2) a mix-counts layer reads the input and the previous layer; (3) the loss is softmax")
 	}
 	votes, err := nn.RecencyWeights(s.Input[0], l.Recency)
 	return &counts{name: s.LayerName(last), items: l.Units, maxNeighbours: l.Dim,
@@ -143,7 +143,7 @@ func (c *counts) checkTables(s *schemas.Schema) error {
 	columns := s.FeatureColumns()
 	for _, col := range columns {
 		if col.Of != s.Label || col.Name != columns[0].Name {
-			return fmt.Errorf("the only input of a counts model must be one history of the label %s; it "+
+			return fmt.Errorf("a counts model accepts only one input, the history of the label %s; it "+
 				"cannot use column %s",
 				s.Label, col.Name)
 		}

@@ -195,8 +195,8 @@ type (
 // the schema allows an id that is outside the model's tables.
 func (c *Compiled) CheckTables(s *schemas.Schema) error {
 	if c.Spec.Repeats() && s.LabelColumn().Kind != schemas.ID {
-		return fmt.Errorf("the last layer sets repeats, which requires the label to be an id column, "+
-			"but label %s is not one", s.Label)
+		return fmt.Errorf("the last layer sets repeats, but label %s is not an id column; repeats "+
+			"applies only to labels of kind id", s.Label)
 	}
 	if s.Inputs() == textvalue.Inputs && !c.Part.Has(capability.Trainer) {
 		return fmt.Errorf("the setting inputs: %s requires an external trainer; remove the setting",

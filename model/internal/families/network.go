@@ -34,8 +34,8 @@ func restrictByLayers(p capability.Part, net *nn.Network) capability.Part {
 	if l := net.Unclippable(); l != nil && p.Has(capability.ExampleGradients) {
 		p.Offers &^= capability.ExampleGradients
 		p.Name = fmt.Sprintf("layer %s of kind %s", l.Name, l.Kind)
-		p.Instead = "freeze the layer with architecture.frozen, or use only dense, conv, scale, " +
-			"embedding and embedding-bag layers and layers without parameters"
+		p.Instead = "freeze the layer with architecture.frozen, or use only supported layers: dense, " +
+			"conv, scale, embedding, embedding-bag, and any layer without parameters"
 	}
 	return p
 }

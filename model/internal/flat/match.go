@@ -35,8 +35,8 @@ func (l Layout) Match(
 			own, ok = same[slices.Index(wanted[shape], t.Name)], true
 		}
 		if !ok {
-			return nil, fmt.Errorf("tensor %s of shape %s is missing, and no tensor with another name can "+
-				"be matched to it unambiguously; the file has %s",
+			return nil, fmt.Errorf("tensor %s of shape %s is missing, and cannot be identified "+
+				"unambiguously by its shape; the file has %s",
 				t.Name, shape, DescribeTensors(given))
 		}
 		own.Name = t.Name

@@ -41,8 +41,8 @@ func unpackSparse(kept, mask []byte, n int) ([]int8, error) {
 	case n%8 != 0 && mask[len(mask)-1]>>(n%8) != 0:
 		return nil, fmt.Errorf("the mask has bits set beyond the tensor's %d weights", n)
 	case !sparseIsSmaller(len(kept), n):
-		return nil, fmt.Errorf("the tensor stores %d of %d weights in sparse form, which is no smaller "+
-			"than the dense form; expected the dense form", len(kept), n)
+		return nil, fmt.Errorf("the tensor stores %d of %d weights in sparse form, which saves no "+
+			"space; expected the dense form", len(kept), n)
 	}
 	weights := make([]int8, n)
 	for i := range weights {

@@ -102,7 +102,8 @@ func (c *call) combineViews(a, b value) (value, error) {
 	if !perElement {
 		places, shape = perChannel(a, b.indices), []int{a.layer.channels()}
 		if c.Op != "Mul" || places == nil {
-			return value{}, unsupported("broadcasting a computed value other than a per-channel factor")
+			return value{}, unsupported("broadcasting a non-constant tensor (except to multiply each " +
+				"channel by a factor)")
 		}
 	}
 	second, err := c.arrangePortably(b.layer, places, shape)

@@ -53,7 +53,8 @@ func (b *builder) castValue(v value, to onnxfile.Type) (value, error) {
 		return b.castConstant(v, to)
 	}
 	if v.float && !to.IsFloat() && !b.holdsIntegers(v) {
-		return value{}, unsupported("casting values other than id and category columns to integers")
+		return value{}, unsupported("casting a value to an integer (unless it comes from an id or " +
+			"category column)")
 	}
 	v.float = to.IsFloat()
 	return v, nil

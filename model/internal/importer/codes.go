@@ -162,14 +162,13 @@ func (b *builder) holdsIntegers(v value) bool {
 func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 	c := b.columnAt[int32(o.index)]
 	if c == nil || !c.IDs && c.Categories == nil {
-		return nil, unsupported("an embedding lookup computed from a column that is not an id or " +
-			"category")
+		return nil, unsupported("using a column that is not an id or category as an embedding index")
 	}
 	count := max(c.Largest+1, len(c.Categories))
 	if c.IDs && c.Largest == 0 { // the largest id is unknown; cover all ids that fall within the table
 		if o.factor < 1 || math.Abs(o.shift) > maxExact {
-			return nil, unsupported("an embedding lookup that multiplies the ids by a factor below 1 or " +
-				"adds too large an offset")
+			return nil, unsupported("scaling ids by a factor below 1, or adding a very large offset to " +
+				"them, before an embedding lookup")
 		}
 		count = max(1, int(math.Ceil((float64(n)-o.shift)/o.factor)))
 	}

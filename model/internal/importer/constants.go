@@ -45,7 +45,7 @@ func (c *call) shapeIn(i int) (value, error) {
 			v.batchAxis, length = axis, 1
 		}
 		if length < 0 || length > maxIndices || axis >= maxRank {
-			return value{}, unsupported("a length of %d for axis %d", length, axis)
+			return value{}, unsupported("a shape with length %d on axis %d", length, axis)
 		}
 		v.shape = append(v.shape, int(length))
 	}

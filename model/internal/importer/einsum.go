@@ -39,7 +39,7 @@ func einsum(f *formula, c *call) value {
 	text := strings.ReplaceAll(c.Text("equation", ""), " ", "")
 	m := equation.FindStringSubmatch(text)
 	if m == nil || len(c.args) != 2 || slices.ContainsFunc(m[1:], repeatsLetter) {
-		return f.fail(unsupported("the equation %.40q, which is not of a form such as bi,bj->bij,", text))
+		return f.fail(unsupported("the equation %.40q (expected a form such as bi,bj->bij)", text))
 	}
 	if len(m[1]) != len(c.args[0].shape) || len(m[2]) != len(c.args[1].shape) ||
 		filterLetters(m[3], m[1]+m[2], false) != "" {

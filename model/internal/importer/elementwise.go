@@ -128,8 +128,8 @@ func compare(f *formula, c *call) value {
 		return f.try(func() (value, error) { return foldConstants(c) })
 	}
 	if f.roundsInputs(a) || f.roundsInputs(b) {
-		return f.fail(unsupported("comparing a quotient or other function of the inputs (which choir " +
-			"may round differently)"))
+		return f.fail(unsupported("comparing a quotient or other value computed from the inputs (choir " +
+			"may round it differently)"))
 	}
 	if c.Op == "Less" || c.Op == "GreaterOrEqual" {
 		a, b = b, a

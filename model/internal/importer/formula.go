@@ -55,7 +55,7 @@ func (f *formula) asFloats(v value) value {
 	return f.try(func() (value, error) {
 		for _, n := range v.ints {
 			if n != dynamicBatch && (n > maxExact || n < -maxExact) {
-				return value{}, unsupported("computing with the integer %d, whose magnitude exceeds 2^24,", n)
+				return value{}, unsupported("computing with the integer %d (its magnitude exceeds 2^24)", n)
 			}
 		}
 		if v.layer == nil {

@@ -24,7 +24,7 @@ func (c *call) image() (value, error) {
 		return value{}, err
 	}
 	if len(x.shape) != 4 || x.shape[0] != 1 || x.batchAxis > 0 {
-		return value{}, unsupported("convolution or pooling over the shape %v, which is not an image,",
+		return value{}, unsupported("convolution or pooling on a tensor of shape %v (expected an image)",
 			x.shape)
 	}
 	return c.moveAxis(x, 1, 3)
@@ -81,8 +81,8 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 		for i, length := range x.shape[1:3] {
 			total := (length-1)/spec.Stride*spec.Stride + spec.Kernel - length
 			if total < -2 || total < -1 && c.Op != "Conv" { // onnxruntime shifts the windows in this case
-				return spec, unsupported("%s with a stride much larger than the kernel, which ONNX runtimes "+
-					"handle differently,", mode)
+				return spec, unsupported("%s padding with a stride much larger than the kernel (ONNX "+
+					"runtimes disagree on the result)", mode)
 			}
 			total = max(total, 0)
 			pads[i], pads[i+2] = int64(total/2), int64(total-total/2)
@@ -99,7 +99,7 @@ func uniformAttr(attribute string, list []int64, n, absent int) (int, error) {
 		return absent, nil
 	}
 	if len(list) != n || slices.Min(list) != slices.Max(list) || list[0] < 0 || list[0] > 1<<16 {
-		return 0, unsupported("%s %v, whose entries are not the same in every direction,", attribute,
+		return 0, unsupported("%s %v (expected the same value in every direction)", attribute,
 			list[:min(len(list), maxRank)])
 	}
 	return int(list[0]), nil
@@ -227,7 +227,8 @@ func (b *builder) pooled(x value, axes []int) (_ value, err error) {
 		axis = slices.Index(x.shape, 1)
 	}
 	if axis < 0 {
-		return value{}, unsupported("a mean that leaves more than one axis (the channels) unreduced")
+		return value{}, unsupported("a mean that keeps more than one axis (only the channel axis " +
+			"may remain)")
 	}
 	if x, err = b.channelsAt(x, axis); err != nil {
 		return value{}, err

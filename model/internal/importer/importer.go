@@ -150,8 +150,8 @@ func (b *builder) run(n *onnxfile.Node) error {
 	for i, name := range n.Inputs {
 		c.args[i] = b.values[name]
 		if !c.args[i].present && (name != "" || i < op.minInputs || op.maxInputs == variadic) {
-			return fmt.Errorf("input %.80q cannot be read because it is a string tensor, is a recurrent "+
-				"cell's state, or is missing from the file; export the model without this input", name)
+			return fmt.Errorf("input %.80q cannot be read (it is a string tensor, a recurrent cell's "+
+				"state, or missing from the file); export the model without this input", name)
 		}
 		if (c.args[i].sequence != nil) != (n.Op == "SequenceAt" && i == 0) {
 			return malformed("the operator receives a sequence where it expects a tensor, or vice versa")

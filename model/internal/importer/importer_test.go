@@ -121,25 +121,24 @@ func TestWhatNoLayerExpressesIsRefused(t *testing.T) {
 		"non-finite constant": func(s *sketch) {
 			s.op("Max", "x", filledWith(float32(math.Inf(1))))
 		},
-		"may round differently": func(s *sketch) {
+		"may round it differently": func(s *sketch) {
 			s.op("Less", s.op("Div", "x", filledWith(3)), ones())
 		},
-		"the equation":         func(s *sketch) { s.op("Einsum", "x", set{"equation": "ii->i"}) },
-		"cannot be multiplied": func(s *sketch) { s.op("MatMul", "x", ones(3, 4)) },
-		"not finite":           func(s *sketch) { s.op("Div", "x", filledWith(0, 4)) },
-		"model.eval()":         func(s *sketch) { s.op("Dropout", "x", ones(), listOf(1)) },
-		"along the batch axis": func(s *sketch) { s.op("ReduceMean", "x") },
-		"mixes rows":           func(s *sketch) { s.op("Reshape", "x", listOf(-1, 2)) },
-		"using the batch size": func(s *sketch) { s.op("Cast", s.op("Shape", "x"), set{"to": 1}) },
-		"other than id and category columns to " +
-			"integers": func(s *sketch) { s.op("Cast", "x", set{"to": 7}) },
-		"initial state":               func(s *sketch) { lstm(s, "", "", ones(1, 1, 1)) },
-		"length for each":             func(s *sketch) { lstm(s, "", listOf(1)) },
-		"direction reverse":           func(s *sketch) { lstm(s, set{"direction": "reverse"}) },
-		"LSTM with clip":              func(s *sketch) { lstm(s, set{"clip": 1.}) },
-		"opset 99":                    func(s *sketch) { s.op("Relu", "x"); s.Opsets[""] = 99 },
-		"missing from the file":       func(s *sketch) { s.op("Relu", "v0") },
-		"outputs its input unchanged": func(s *sketch) { s.op("Identity", "x") },
+		"the equation":                  func(s *sketch) { s.op("Einsum", "x", set{"equation": "ii->i"}) },
+		"cannot be multiplied":          func(s *sketch) { s.op("MatMul", "x", ones(3, 4)) },
+		"not finite":                    func(s *sketch) { s.op("Div", "x", filledWith(0, 4)) },
+		"model.eval()":                  func(s *sketch) { s.op("Dropout", "x", ones(), listOf(1)) },
+		"along the batch axis":          func(s *sketch) { s.op("ReduceMean", "x") },
+		"mixes the rows":                func(s *sketch) { s.op("Reshape", "x", listOf(-1, 2)) },
+		"using the batch size":          func(s *sketch) { s.op("Cast", s.op("Shape", "x"), set{"to": 1}) },
+		"casting a value to an integer": func(s *sketch) { s.op("Cast", "x", set{"to": 7}) },
+		"initial state":                 func(s *sketch) { lstm(s, "", "", ones(1, 1, 1)) },
+		"length for each":               func(s *sketch) { lstm(s, "", listOf(1)) },
+		"direction reverse":             func(s *sketch) { lstm(s, set{"direction": "reverse"}) },
+		"LSTM with clip":                func(s *sketch) { lstm(s, set{"clip": 1.}) },
+		"opset 99":                      func(s *sketch) { s.op("Relu", "x"); s.Opsets[""] = 99 },
+		"missing from the file":         func(s *sketch) { s.op("Relu", "v0") },
+		"outputs its input unchanged":   func(s *sketch) { s.op("Identity", "x") },
 		"expects 4 " +
 			"input values": func(s *sketch) { s.op("Relu", "x"); s.in.Shape = []int{5} },
 		"add image to the schema": func(s *sketch) {
@@ -158,7 +157,7 @@ func TestWindowsThatChoirLacksAreRefused(t *testing.T) {
 		"kernel_shape [1 3]": {"Conv", ones(1, 2, 1, 3)},
 		"strides [1 2]":      {"Conv", ones(1, 2, 1, 1), set{"strides": []int64{1, 2}}},
 		"pads [0 0 1 1]":     {"Conv", ones(1, 2, 2, 2), set{"auto_pad": "SAME_UPPER"}},
-		"runtimes handle differently": {"AveragePool",
+		"runtimes disagree on the result": {"AveragePool",
 			set{"kernel_shape": []int64{1, 1}, "strides": []int64{4, 4}, "auto_pad": "SAME_UPPER"}},
 		"do not match":      {"Conv", ones(2, 1, 1, 1)},
 		"has 3 values":      {"Conv", ones(2, 2, 1, 1), ones(3)},

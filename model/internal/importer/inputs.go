@@ -43,9 +43,9 @@ func (b *builder) bindInputs() error {
 			next += c.Width
 			misplaced := own.Width > 0 && own.At != c.At || next > width || c.Width == 0
 			if misplaced && strangers != nil && len(strangers) < len(inputs) {
-				return fmt.Errorf("the schema has no columns for the model's inputs %.80q; add a column "+
-					"for each (keys, owners and ignored columns do not count), or name all of the "+
-					"graph's inputs after columns", strangers[:min(len(strangers), 20)])
+				return fmt.Errorf("the schema has no columns for the model's inputs %.80q; add a feature "+
+					"column for each input (not a key, owner or ignored column), or rename all of the graph's "+
+					"inputs to match the schema's columns", strangers[:min(len(strangers), 20)])
 			}
 		}
 		if err := b.bind(in, c); err != nil {
@@ -80,7 +80,7 @@ func (b *builder) widthAt(at int, in onnxfile.Value) int {
 // bind maps a graph input to the range of the input row that column c covers.
 func (b *builder) bind(in onnxfile.Value, c Column) error {
 	if len(in.Shape) == 0 || in.Shape[0] == 0 || in.Type == 0 || in.Type == onnxfile.String {
-		return unsupported("a string input, or an input without a batch axis,")
+		return unsupported("an input that contains strings or has no batch axis")
 	}
 	rows, err := b.batchAxis(in)
 	if err != nil {
@@ -117,7 +117,7 @@ func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 		batch = dynamicBatch
 	}
 	if b.batch != 0 && b.batch != batch {
-		return 0, unsupported("a batch size that differs from that of the other inputs")
+		return 0, unsupported("using different batch sizes for different inputs")
 	}
 	b.batch = batch
 	if batch == 1 {

@@ -187,8 +187,8 @@ func unsupportedFeatures(n *onnxfile.Node, opset int64) (list []string) {
 	case !known:
 		return []string{sanitise(qualifiedName(n))}
 	case n.Domain == "" && (opset > newestOpset || opset < oldestOpset && n.Op != "Identity"):
-		return []string{fmt.Sprintf("all operators of opset %d, which is outside the supported range "+
-			"%d to %d", opset, oldestOpset, newestOpset)}
+		return []string{fmt.Sprintf("all operators of opset %d (only opsets %d to %d are supported)",
+			opset, oldestOpset, newestOpset)}
 	}
 	for name, a := range n.Attributes {
 		want, known := op.attributes[name]

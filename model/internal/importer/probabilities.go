@@ -14,8 +14,8 @@ var (
 		"export it with a single output (the probability that the label is true), or with one " +
 		"probability per class")
 	errAmbiguousOutputs = errors.New("the graph's output looks like a probability or " +
-		"log-probability, but would be interpreted as a logit; export the logit instead, or end the " +
-		"graph by clipping the probability to between 0 and 1")
+		"log-probability, but choir would interpret it as a logit; export the logit instead, or add a " +
+		"last step that clips the probability to the range 0 to 1")
 )
 
 // withLogits converts outputs that are probabilities to logits. Otherwise a second sigmoid would be

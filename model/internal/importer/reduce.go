@@ -25,7 +25,8 @@ func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 			axes = indexRange(len(x.shape))
 		}
 		if !x.float && (c.Op == "ReduceMean" || c.Op == "ReduceL2") {
-			return f.fail(unsupported("a mean or L2 norm of integers, whose result would be rounded,"))
+			return f.fail(unsupported("computing a mean or L2 norm on an integer tensor (the result would " +
+				"be rounded)"))
 		}
 		y := reduce(f, x, axes).withTypeOf(x)
 		if f.err == nil && c.Int("keepdims", 1) == 0 {

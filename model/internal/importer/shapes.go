@@ -50,7 +50,8 @@ func (c *call) reshaped(v value, list []int64) (value, error) {
 	}
 	if rest != 1 ||
 		v.batchAxis != noAxis && (rows == noAxis || size(shape[:rows]) != size(v.shape[:v.batchAxis])) {
-		return value{}, unsupported("a reshape of %v that mixes rows of the batch or changes their size",
+		return value{}, unsupported("reshaping %v in a way that mixes the rows of the batch or changes "+
+			"their size",
 			v.shape)
 	}
 	v.shape, v.batchAxis = shape, rows

@@ -251,7 +251,7 @@ func (c *call) intsInput(i int, attribute string) ([]int64, error) {
 		return c.Ints(attribute), nil
 	}
 	if v.layer != nil || v.float || v.batchAxis != noAxis || len(v.shape) > 1 {
-		return nil, unsupported("anything other than a constant list of integers as input %d", i+1)
+		return nil, unsupported("a value for input %d that is not a constant list of integers", i+1)
 	}
 	return v.ints, chargeBudget(&c.constantBudget, len(v.ints))
 }

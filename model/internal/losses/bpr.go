@@ -15,8 +15,8 @@ type rankingLoss struct{ positions, scores int }
 func newRanking(shape []int) (rankingLoss, error) {
 	last := len(shape) - 1
 	if shape[last] < 2 {
-		return rankingLoss{}, fmt.Errorf("there is %d output; expected at least two: the scores of the "+
-			"chosen item and of one or more other items", shape[last])
+		return rankingLoss{}, fmt.Errorf("the model has %d output; expected at least two: one score "+
+			"for the chosen item, and one for each item that it is compared with", shape[last])
 	}
 	return rankingLoss{flat.NumElements(shape[:last]), shape[last]}, nil
 }

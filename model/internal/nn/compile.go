@@ -166,7 +166,7 @@ func (c *compiler) inputs(l LayerSpec, at *node) (shapes [][]int, err error) {
 	for _, name := range l.From {
 		i, ok := c.nodeByName[name]
 		if !ok {
-			return nil, fmt.Errorf("from lists %.40q, which is neither \"input\" nor the name of an "+
+			return nil, fmt.Errorf("the from setting lists %.40q; expected \"input\" or the name of an "+
 				"earlier layer", name)
 		}
 		at.inputs = append(at.inputs, i)

@@ -105,7 +105,7 @@ func (c *clipper) step(sum, x, y []float32, p *Private) error {
 	}
 	sample := p.Sample(c.units)
 	if !c.distinct(c.units, sample) {
-		return errors.New("a sampled unit from Private.Sample occurs twice or does not exist")
+		return errors.New("Private.Sample returned an index that is duplicated or out of range")
 	}
 	c.sum(sum, x, y, sample, p.Units)
 	return nil

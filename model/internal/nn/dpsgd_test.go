@@ -292,7 +292,7 @@ func TestPrivateRefusals(t *testing.T) {
 		"divisor":                  func(c *TrainConfig) { c.Private.Divisor = 0 },
 		"Noise":                    func(c *TrainConfig) { c.Private.Noise = nil },
 		"an example":               func(c *TrainConfig) { c.Private.Units = [][]int32{{0}} },
-		"sampled unit": func(c *TrainConfig) {
+		"Private.Sample returned": func(c *TrainConfig) {
 			c.Private.Units, c.Private.Sample = [][]int32{{}}, func(int) []int32 { return []int32{0, 0} }
 		},
 	} {

@@ -35,8 +35,8 @@ func spanLen(spans [][]int, width int) (n int, err error) {
 	end := 0
 	for _, s := range spans {
 		if len(s) != 2 || s[0] < end || s[1] <= s[0] || s[1] > width {
-			return 0, setting.Errorf("spans", " contains %v; expected [first, last + 1] with both values "+
-				"between %d and %d",
+			return 0, setting.Errorf("spans", " contains %v; expected a range [start, end], where end is "+
+				"exclusive and both values are between %d and %d",
 				s, end, width)
 		}
 		n, end = n+s[1]-s[0], s[1]

@@ -44,14 +44,14 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 			image = nil
 		case image != nil && image[0]*image[1] > 1 &&
 			(at.size() > 0 || at.width != flat.NumElements(image)):
-			return fmt.Errorf("layer %s reads a flattened image, whose values PyTorch orders differently "+
-				"from choir; only a dense layer may read a flattened image", at.name)
+			return fmt.Errorf("layer %s reads a flattened image, but only a dense layer may do so "+
+				"(PyTorch and choir flatten images in different orders)", at.name)
 		}
 		in = at.output()
 	}
 	if image != nil && image[0]*image[1] > 1 {
-		return fmt.Errorf("the model's output is a flattened image, whose values PyTorch orders " +
-			"differently from choir; expected a dense layer after the flatten layer")
+		return fmt.Errorf("the model's output is a flattened image; expected a dense layer after the " +
+			"flatten layer (PyTorch and choir flatten images in different orders)")
 	}
 	return nil
 }

@@ -85,8 +85,8 @@ func (b Basis) whyNotEvaluated(rows *examples.Reader) string {
 	case err != nil || n >= minRows: // damaged tables are reported elsewhere in the status
 		return ""
 	case b.Private:
-		return "a private job has read this node's validation rows; import new ones with choir data " +
-			"import --part validation"
+		return "cannot evaluate releases, because a private job has read this node's validation rows; " +
+			"import new ones with choir data import --part validation"
 	}
 	return "the job detected concept drift, and this node's validation rows predate it; import " +
 		"newer rows or submit feedback"
@@ -104,8 +104,8 @@ func (b Basis) ageNote(rows *examples.Reader) string {
 	case noneSince(freshSince(rows)):
 		return "; these rows arrived over 8 days ago, and newer rows may favour the new release"
 	case b.FollowsDrift() && noneSince(time.UnixMilli(b.Train.At)):
-		return "; these rows arrived before the job detected concept drift, so they are used for " +
-			"only 8 days"
+		return "; these rows arrived before the job detected concept drift, so the node uses them for " +
+			"evaluation for only 8 days"
 	}
 	return ""
 }

@@ -255,7 +255,7 @@ func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared
 }
 
 // errYielded cancels local training when a round or a release needs the memory.
-var errYielded = errors.New("other work needs the memory")
+var errYielded = errors.New("local training was cancelled to free memory for a round or a release")
 
 // trainLocal trains a local model with the settings of the model's job, and evaluates it. It does
 // nothing if the rows and settings have not changed since the last training.

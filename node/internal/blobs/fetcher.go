@@ -173,7 +173,7 @@ func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
 		file, err = shadow.Apply(file, chain)
 	}
 	if err == nil && !transport.HasID(file, t.Model) {
-		err = errors.New("the result of applying the diffs does not match the task's model")
+		err = errors.New("the model reconstructed from the diffs does not match the task's model")
 	}
 	if err != nil {
 		f.Log.Warn("cannot use model diffs; downloading the full model", "job", t.Key.GetJob(),

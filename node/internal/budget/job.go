@@ -110,7 +110,8 @@ func (l *Ledger) Enter(
 	return a.NoisedStats, err == nil, err
 }
 
-const windowHint = "the node resumes when those days have left the window"
+const windowHint = "the node resumes when the days whose budget is exhausted have left the " +
+	"job's window"
 
 // CheckRound returns an error if another round on the given day would exceed the node owner's
 // epsilon or the job's epsilon. If the job has no window and the node has not started it yet,

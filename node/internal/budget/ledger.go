@@ -107,8 +107,8 @@ func (l *Ledger) checkAffordable(c charge, p policy.Rules) error {
 		return policy.Forbidden("allows epsilon %v, and this job would raise the total to %.2f",
 			p.Epsilon, would)
 	}
-	return policy.Forbidden("allows epsilon %v, and this job would exceed that at the Rényi order "+
-		"fixed by the node's first job", p.Epsilon)
+	return policy.Forbidden("allows epsilon %v, and this job would exceed that limit (computed at "+
+		"the Rényi order that the node's first job selected)", p.Epsilon)
 }
 
 // pay adds a charge to the totals, and saves them together with the job's updated account.

@@ -95,9 +95,9 @@ func (e SuccessionState) loss() *refusal.Error {
 	if !slices.ContainsFunc(e.Holds, func(h Hold) bool { return h.Lost }) {
 		return nil
 	}
-	return refusal.New("the privacy ledger (the file named ledger) and its spare copy were lost, so "+
-		"the node does not know how much budget it has spent and declines all private jobs; to use the "+
-		"spending recorded in the audit log, run choir node succeed --trust-log. The log does not show "+
-		"tasks that a coordinator omitted, or what the rows spent in another federation",
+	return refusal.New("the privacy ledger (the file named ledger) and its spare copy were lost. "+
+		"The node cannot determine how much budget it has spent, so it declines all private jobs. To "+
+		"use the spending recorded in the audit log, run choir node succeed --trust-log. Note that the "+
+		"log does not show tasks that a coordinator omitted, or budget spent in another federation",
 		reasons.LostLedger)
 }

@@ -86,8 +86,9 @@ func (e SuccessionState) RefusalReason(days dp.Window) (text string, public *rea
 	}
 	for _, h := range e.Holds {
 		if days.From <= h.Until || days.From >= days.To {
-			return fmt.Sprintf("after a restore, the privacy budget of the rows up to %v counts as spent; "+
-				"run choir node status to see the fix", h.Until), reasons.New(reasons.SpendingUnknown)
+			return fmt.Sprintf("rows were restored from a backup, so the privacy budget of the rows up to "+
+				"%v counts as spent; run choir node status to see the fix",
+				h.Until), reasons.New(reasons.SpendingUnknown)
 		}
 	}
 	return "", nil

@@ -56,7 +56,8 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 			e.Successor, e.RetiredMS = successor, k.Now().UnixMilli()
 		case e.Successor != successor:
 			return fmt.Errorf("the node has already transferred its ledger to %s and cannot transfer it "+
-				"twice; on any other machine, run choir node succeed --trust-log", e.Successor)
+				"twice; to use the rows on a different machine, run choir node succeed --trust-log on "+
+				"that machine", e.Successor)
 		}
 		return nil
 	})
@@ -70,7 +71,8 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 func (k *Succession) CheckKeep() error {
 	if successor := k.Read().Succession.Successor; successor != "" {
 		return fmt.Errorf("this node has transferred the privacy budget of its rows to %s; move the "+
-			"rows there with choir data backup, and then leave without --keep-rows", successor)
+			"rows to that node with choir data backup, and then run choir node leave without --keep-rows",
+			successor)
 	}
 	return nil
 }
@@ -191,8 +193,8 @@ func (k *Succession) TrustLog(from string) error {
 		case from == "" && unknown:
 			return errors.New("the backup does not record which node made it; name that node with --from")
 		case from != "" && !named && !unknown && len(holds) > 0:
-			return fmt.Errorf("this node's privacy budget is not on hold for any rows restored from node "+
-				"%.64q; omit --from", from)
+			return fmt.Errorf("this node has no rows from node %.64q that are waiting for their privacy "+
+				"budget; omit --from", from)
 		}
 		for _, h := range holds {
 			final := decodeClaim(h.Claim) != nil && decodeClaim(h.Claim).Basis == audit.BasisFinal

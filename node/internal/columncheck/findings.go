@@ -39,8 +39,8 @@ func (f Findings) Lines() (lines []string) {
 	}
 	if len(f.LeftOut) > 0 {
 		lines = append(lines, fmt.Sprintf("the schema of job %s does not fully cover this node's %d "+
-			"rows: %s; if the rows are correct, run %s and send FILE to the job's operator; choir job "+
-			"show %s explains what to do with the file", f.Job, f.Rows,
+			"rows: %s. If the rows are correct, run %s and send FILE to the job's operator, who can run "+
+			"choir job show %s to see what to do with it", f.Job, f.Rows,
 			schemafit.DescribeExcluded(f.LeftOutRows, f.LeftOut), schemafit.ExportCommand(f.Table), f.Job))
 	}
 	return lines

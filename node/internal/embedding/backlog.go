@@ -100,7 +100,8 @@ func Remaining(table *store.Store, schema *schemas.Schema) (rows int) {
 }
 
 // ErrBacklogTooLong is returned if encoding the remaining texts would exceed the timeout.
-var ErrBacklogTooLong = errors.New("too many texts remain to be encoded before the timeout")
+var ErrBacklogTooLong = errors.New("too many texts remain to be encoded; encoding would not " +
+	"finish before the timeout")
 
 // Finish encodes the remaining texts of a table that a schema needs. It returns ErrBacklogTooLong
 // as soon as the estimated total time exceeds timeout, unless at most SmallBacklog rows are left.

@@ -124,8 +124,8 @@ func (s Status) Lines() (lines []string) {
 		lines = append(lines, line)
 	}
 	if s.HashedRows > 0 {
-		lines = append(lines, fmt.Sprintf("table %s stores only hashes instead of texts for %s in %s; "+
-			"jobs with an encoder skip these rows; import the files again to store the texts", s.Table,
+		lines = append(lines, fmt.Sprintf("table %s stores only hashes instead of texts for %s in %s, "+
+			"so jobs with an encoder skip these rows; import the files again to store the texts", s.Table,
 			strings.Join(s.HashedColumns, ", "), format.Count(s.HashedRows, "row")))
 	}
 	return lines

@@ -322,8 +322,8 @@ func (q *Queue) Cancel(ctx context.Context, numbers []uint64) error {
 			e := b.find(number)
 			switch {
 			case e != nil && e.Begun > 0:
-				return fmt.Errorf("erasure order %d has already started to destroy rows; to undo it, run "+
-					"choir data lift --earlier and import the rows again", number)
+				return fmt.Errorf("erasure order %d has already started to destroy rows and cannot be "+
+					"cancelled; to get the rows back, run choir data lift --earlier and import them again", number)
 			case e == nil || !e.isPending():
 				return fmt.Errorf("erasure order %d is not pending on this node; run choir node erasures to "+
 					"list the pending orders", number)

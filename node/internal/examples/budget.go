@@ -70,7 +70,7 @@ func NewBudget(size string, rows int) (b Budget, err error) {
 func parseSize(text string) (int64, error) {
 	size, err := memory.ParseSize(text)
 	if err == nil && size < MinMemory {
-		return 0, fmt.Errorf("expected at least %s, which choir and a small model need",
+		return 0, fmt.Errorf("expected at least %s, the minimum memory for choir and a small model",
 			memory.FormatSize(MinMemory))
 	}
 	return size, err
@@ -105,8 +105,8 @@ func (b Budget) memoryError(what string, need, enough int64, otherwise string) *
 			"machine; %s", what,
 			memory.FormatSize(need), otherwise)}
 	}
-	return &MemoryError{text: fmt.Sprintf("%s: about %s needed, or %s including choir and its other "+
-		"work, which exceeds this node's memory budget of %s; set memory: %[3]s in the node's "+
+	return &MemoryError{text: fmt.Sprintf("%s: about %s needed (%s including choir and its other "+
+		"work), which exceeds this node's memory budget of %s; set memory: %[3]s in the node's "+
 		"configuration, or %[5]s",
 		what, memory.FormatSize(need), memory.FormatSize(enough), memory.FormatSize(b.Memory), otherwise)}
 }

@@ -11,9 +11,9 @@ import (
 )
 
 // ErrNoKey is returned if a private job has a window but the table has no key column.
-var ErrNoKey = errors.New("a job with a window requires a key column, because otherwise a " +
-	"re-exported row would get a new privacy budget; set key: true on a column of the table and " +
-	"import the rows again")
+var ErrNoKey = errors.New("a job with a window requires a key column, so that a row imported " +
+	"twice does not get a second privacy budget; set key: true on a column of the table and import " +
+	"the rows again")
 
 // dayFilter selects the rows whose keys first reached the node within a private job's window of
 // days.

@@ -380,7 +380,7 @@ func TestBudget(t *testing.T) {
 	check(t, NewPool(b).CheckModel(11<<20, 0))
 	nodetest.WantError(t, NewPool(b).CheckModel(16_200_000, 0), "about 16MiB",
 		"memory budget of 48MiB",
-		"or 55MiB including choir and its other work", "set memory: 55MiB")
+		"(55MiB including choir and its other work", "set memory: 55MiB")
 	nodetest.WantError(t, NewPool(b).CheckModel(11<<20, 1<<20), "about 12MiB",
 		"1MiB for updates that are waiting")
 	b, _ = NewBudget("55MiB", 0)

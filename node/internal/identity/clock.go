@@ -132,8 +132,8 @@ func (c *Clock) Sync(t time.Time) error {
 		return c.file.Remove()
 	}
 	if t.Add(clockTolerance).Before(c.floor.was) {
-		return fmt.Errorf("the coordinators' time is earlier than %s, which this node has verified to "+
-			"be in the past; correct this machine's clock or the coordinators' clocks",
+		return fmt.Errorf("the coordinators' time is earlier than %s, but this node has verified that "+
+			"this time has already passed; correct this machine's clock or the coordinators' clocks",
 			c.floor.was.UTC().Format(time.DateTime))
 	}
 	c.synced = (clockReading{t, time.Now()})

@@ -75,8 +75,8 @@ func Load(dir string, box *seal.Box) (*Identity, error) {
 	b, found, err := sealedfile.Mirrored{Dir: dir, Name: File, Box: box, Private: true}.Read()
 	switch {
 	case errors.Is(err, sealedfile.ErrLost):
-		return nil, fmt.Errorf("identity in %s: %w: the file is damaged or was encrypted with "+
-			"different keys from those in that directory; restore a copy of %s, or start again with an "+
+		return nil, fmt.Errorf("identity in %s: %w: the file is damaged or does not match the "+
+			"directory's encryption keys; restore a copy of %s. If you have no copy, start again with an "+
 			"empty directory, a different name and a new token, and then restore a data backup",
 			dir, seal.ErrSealed,
 			filepath.Join(dir, File))

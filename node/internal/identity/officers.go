@@ -30,7 +30,8 @@ type Officers struct {
 func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error) {
 	o := &Officers{file: sealedfile.MirroredIn(dir, officersFile, box), log: log}
 	plain, found, err := readReplaceable(o.file,
-		"fetched again from the coordinators, so any change of officers in the meantime was not detected")
+		"fetched again from the coordinators; the node cannot detect whether the officers changed in "+
+			"the meantime")
 	if err != nil {
 		return nil, err
 	}

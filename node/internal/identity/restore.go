@@ -14,9 +14,9 @@ import (
 type LaterRestoreError struct{ restored, Followed uint64 }
 
 func (e *LaterRestoreError) Error() string {
-	return fmt.Sprintf("a coordinator restored the federation with restore number %d, but this node "+
-		"already follows restore %d by another coordinator; if the rejected restore is the more recent "+
-		"one, repeat it with --number %d",
+	return fmt.Sprintf("this node rejected restore number %d of the federation, because it has "+
+		"already accepted restore number %d from another coordinator; if the rejected restore is the "+
+		"more recent one, repeat it with --number %d",
 		e.restored, e.Followed, e.Followed+1)
 }
 

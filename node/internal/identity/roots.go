@@ -97,7 +97,7 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 			"root", seal.Fingerprint(next.Present().Raw), "error", err)
 		return // retried at the next handshake
 	}
-	b.log.Warn("the federation has a new root, certified by the old one",
+	b.log.Warn("the federation has a new root certificate, signed by the old one",
 		"was", seal.Fingerprint(b.roots.Present().Raw), "is", seal.Fingerprint(next.Present().Raw))
 	b.roots = next
 }

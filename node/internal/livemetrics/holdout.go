@@ -81,7 +81,7 @@ func (l Later) String() string {
 	line := fmt.Sprintf("%s %s on %s that arrived in the last %d days", l.Figure,
 		strings.Join(parts, ", "), format.Count(l.Rows, "new row"), laterDays)
 	if l.LeftOut > 0 {
-		line += fmt.Sprintf("; %s arrived while one of the models was unavailable",
+		line += fmt.Sprintf("; excluded %s that arrived while one of the models was unavailable",
 			format.Count(l.LeftOut, "other row"))
 	}
 	return line

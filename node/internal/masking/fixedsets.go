@@ -50,8 +50,8 @@ func digestOf(nodes []ed25519.PublicKey) [32]byte {
 	return sha256.Sum256([]byte(strings.Join(keys, "")))
 }
 
-var errOtherSet = &RepeatedSumError{"the node has already helped to unmask these values for " +
-	"another set of nodes"}
+var errOtherSet = &RepeatedSumError{"the node has already helped to unmask a sum of these " +
+	"values for another set of nodes"}
 
 // allowsSum returns an error if the node has already contributed the same values to a sum over
 // different nodes. After the job has been regrouped, it also rejects a new fixed set that claims to
@@ -130,7 +130,7 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 		err = s.all.deps.Records.pinSet(s.key.Job, sumID{metricsSumID(w.Grouping), digestOf(keys)})
 	}
 	if err != nil {
-		s.all.deps.Log.Warn("the node does not contribute its evaluation to the sum of its fixed set",
+		s.all.deps.Log.Warn("the node omits its evaluation from the masked sum of its fixed set of nodes",
 			"job", s.key.Job, "round", s.key.Round,
 			"error", withRegroupHint(err, s.key.Job))
 		return 0

@@ -134,8 +134,8 @@ func (all *Sessions) runSetup(
 		case reply.Over:
 			return nil, &ExcludedError{reply.Reason}
 		case reply.Step != step:
-			return nil, &Refusal{fmt.Errorf("the node was unexpectedly asked for step %s while preparing "+
-				"the next round", StepName(reply.Step))}
+			return nil, &Refusal{fmt.Errorf("the coordinators requested an unexpected secure aggregation "+
+				"step (%s) while the node was preparing the next round", StepName(reply.Step))}
 		}
 		return reply, nil
 	})

@@ -9,8 +9,8 @@ import (
 
 // errNoProbe is returned when a session that was resumed after a restart is probed. The saved
 // unmask reply lacks the vector layout that a probe needs.
-var errNoProbe = &Refusal{errors.New("the node has restarted, so it cannot respond to the probe " +
-	"of its masks")}
+var errNoProbe = &Refusal{errors.New("the node has restarted, so it cannot participate in the " +
+	"check for faulty masks")}
 
 // probe masks a vector of zeros after the group's sum has failed its check, so that the
 // coordinators can find a faulty node. It is the last step of a session, so a coordinator gets at

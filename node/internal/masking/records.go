@@ -167,8 +167,8 @@ func (r *Records) history(job string) (u unmaskHistory, err error) {
 		err = in.Close()
 	}
 	if err != nil {
-		return u, fmt.Errorf("%w: %w; without this file, coordinators could unmask a round twice, so "+
-			"ask an operator to submit the job under another name", ErrDamaged, err)
+		return u, fmt.Errorf("%w: %w; without this file, the node cannot prevent coordinators from "+
+			"unmasking a round twice. Ask an operator to submit the job under another name", ErrDamaged, err)
 	}
 	return u, nil
 }

@@ -177,7 +177,9 @@ func (all *Sessions) join(
 	}
 	shares, err := node.Share(group.Question)
 	if err != nil {
-		return groupState{}, &Refusal{fmt.Errorf("the node rejects its group: %w", err)}
+		return groupState{}, &Refusal{fmt.Errorf("the node rejects its group for secure "+
+			"aggregation: %w",
+			err)}
 	}
 	boxes, err := ask(shares)
 	if err != nil {
@@ -281,7 +283,8 @@ func (s *session) exchange(
 	case reply.Over:
 		return nil, &ExcludedError{reply.Reason}
 	case reply.Step != s.step+1 || s.step == choirv1.Step_STEP_PROBE:
-		return nil, &Refusal{fmt.Errorf("the node was unexpectedly asked for step %s after step %s",
+		return nil, &Refusal{fmt.Errorf("the coordinators requested an unexpected secure aggregation "+
+			"step (%s after %s)",
 			StepName(reply.Step),
 			StepName(s.step))}
 	}

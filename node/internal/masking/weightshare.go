@@ -25,8 +25,8 @@ func checkShare(sum weight.Sum, bound float64) error {
 	if sum.CapFor(bound) == 0 {
 		hint = fmt.Sprintf("hide_among: %.0f, and possibly a weight_cap", math.Ceil(1/bound))
 	}
-	return &Refusal{fmt.Errorf("the node's update could be %d %% of the sum, but its owner's policy "+
-		"has max_share: %v; the job needs %s", weight.Percent(sum.MaxShare()), bound, hint)}
+	return &Refusal{fmt.Errorf("the node's update could make up %d %% of the sum, but its owner's "+
+		"policy has max_share: %v; the job needs %s", weight.Percent(sum.MaxShare()), bound, hint)}
 }
 
 // sumInSet describes the weights in the sum of the node's fixed set. That sum is unmasked only if

@@ -38,7 +38,7 @@ func openDiscovery(id *identity.Identity, deps Deps) (*discovery, error) {
 }
 
 var errUnconfirmedRoster = errors.New("the roster has not been confirmed by a majority of the " +
-	"coordinators in the node's token")
+	"coordinators that are listed in the node's token")
 
 // reply is one coordinator's response during a search.
 type reply struct {

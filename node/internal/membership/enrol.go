@@ -209,8 +209,8 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	}
 	root := present.Load()
 	if !bytes.Equal(reply.Root, root.Raw) {
-		return usererr.WithKind(errors.New("the root in the coordinator's response is neither the "+
-			"token's root nor one of its successors"),
+		return usererr.WithKind(errors.New("the root certificate in the coordinator's response matches "+
+			"neither the token's root certificate nor one that replaced it"),
 			seal.ErrUnfitToken)
 	}
 	e.id.Root, e.id.Roots = root, nil
@@ -246,9 +246,9 @@ func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Confi
 
 func foreignToken(id *identity.Identity, token *seal.Token) error {
 	return usererr.WithKind(fmt.Errorf("this directory belongs to a node of federation %s (root "+
-		"%.16s), but the token is for a different federation (root %.16s); use another directory, or, "+
-		"if only the federation's root has changed, start the node without the token so that it "+
-		"receives the new root: %w",
+		"%.16s), but the token is for a different federation (root %.16s); use another directory. If "+
+		"it is the same federation with a new root certificate, start the node without the token so "+
+		"that it receives the new root: %w",
 		id.Root.Subject.CommonName, seal.Fingerprint(id.Trusted().Raw), token.Root, seal.ErrForeign),
 		seal.ErrUnfitToken)
 }

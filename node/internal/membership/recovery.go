@@ -8,8 +8,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-var errNotPinned = errors.New("no coordinator presents the root and the roster that the token " +
-	"specifies; check that the coordinators are running, or create a new token")
+var errNotPinned = errors.New("no coordinator has a root certificate and roster that match the " +
+	"token; check that the coordinators are running, or create a new token")
 
 // recoverTrust restores a lost roster or lost roots to those pinned by the node's token. The token
 // must be new and valid, because an old token may pin coordinators that have since been removed.

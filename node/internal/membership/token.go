@@ -34,7 +34,8 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 	if e.id.LostTrust() != nil {
 		// not fatal: the node can still serve predictions
 		if err := d.recoverTrust(ctx, isNew); err != nil {
-			e.deps.Log.Warn("cannot recover the lost roster or roots with this token", "error", err)
+			e.deps.Log.Warn("cannot recover the lost roster or root certificates with this token",
+				"error", err)
 			return nil
 		}
 	}

@@ -37,8 +37,8 @@ func (f *Follower) Behind() *refusal.Error {
 		return nil
 	}
 	if f.verified.lost == nil {
-		return refusal.New("erasure orders were lost, so the node does not train until a coordinator "+
-			"has sent them again", reasons.LostOrders)
+		return refusal.New("the node has lost its erasure orders, so it does not train until a "+
+			"coordinator has sent them again", reasons.LostOrders)
 	}
 	hint := " until a coordinator has sent the recall orders again"
 	if roster, _ := f.Roster(); audit.RestoreBefore(roster.Version) > 0 {

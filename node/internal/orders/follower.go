@@ -261,10 +261,11 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 		f.Notify(reply.News)
 		switch {
 		case repeats && first:
-			return errors.New("a confirmation is missing from the audit log, so it is also sent to " +
-				"another coordinator")
+			return errors.New("the confirmation of an order is missing from the audit log; sending the " +
+				"confirmation to another coordinator as well")
 		case slices.ContainsFunc(read, delivery.lacksSecret):
-			return errors.New("an order arrived without its secret, which another coordinator may have")
+			return errors.New("an erasure order arrived without its secret (the customer id); another " +
+				"coordinator may have the secret")
 		}
 		return nil
 	})
@@ -296,16 +297,19 @@ func (f *Follower) read(
 		o, ok := record.(*audit.Order)
 		switch {
 		case !ok || !o.IsFor(f.Node) || slices.Contains(req.Known, o.Number):
-			return nil, errors.New("a coordinator sent a record that is not a new order for this node")
+			return nil, errors.New("a coordinator sent an unexpected audit record; expected a new erasure " +
+				"or recall order for this node")
 		case len(p.Secret) == 0:
 			got = append(got, delivery{o, nil})
 		case blob.ID(p.Secret) == o.Secret:
 			got = append(got, delivery{o, p.Secret})
 		default:
-			return nil, fmt.Errorf("a coordinator sent a secret that does not match order %d", o.Number)
+			return nil, fmt.Errorf("a coordinator sent a secret (customer id) that does not match order %d",
+				o.Number)
 		}
 		if got[len(got)-1].lacksSecret() && slices.Contains(reply.News.GetUnanswered(), o.Number) {
-			return nil, fmt.Errorf("a coordinator is withholding the secret of order %d", o.Number)
+			return nil, fmt.Errorf("a coordinator is withholding the secret (customer id) of order %d",
+				o.Number)
 		}
 	}
 	return got, nil

@@ -74,7 +74,7 @@ func TestARefusalEndsWhenItsRowsAreOld(t *testing.T) {
 		time.Sleep(6 * day)
 		s.Window = newestShare(100_000)
 		s.release(t, n, after, 2)
-		wantRefusal(t, n, "used for only 8 days")
+		wantRefusal(t, n, "for evaluation for only 8 days")
 		defer n.Start(t.Context())()
 		time.Sleep(day + time.Hour)
 		keeps(t, n, 1)
