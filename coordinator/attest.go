@@ -35,43 +35,50 @@ type releaseName struct {
 	version uint64
 }
 
-// attestedHead is a log head that a majority of the voters has signed, together with the log
-// position of each release that the head covers. It is immutable.
+// attestedHead is a log head that a majority of the coordinators has signed. It also records the
+// position of each release in the audit log up to that head. It is immutable.
 type attestedHead struct {
 	audit.Head
-	roster uint64                 // version of the roster that lists the signing voters
+	// roster is the version of the roster that was current when the coordinators signed this head.
+	roster uint64
 	leaves map[releaseName]uint64 // position of each release in the audit log
 	next   chan struct{}          // closed when a newer head is available
 }
 
 func newAttestedHead() *attestedHead { return &attestedHead{next: make(chan struct{})} }
 
-// attester collects the voters' signatures over heads of the audit log. Nodes do not trust any
-// single coordinator, so they need these signatures as proof that a record was committed.
+// attester collects the coordinators' signatures over heads of the audit log. Nodes do not trust
+// any single coordinator, so they need these signatures as proof that a record was committed.
 type attester struct {
-	name     string                    // this coordinator's name
-	key      func() ed25519.PrivateKey // returns this coordinator's signing key
-	log      *slog.Logger
-	replica  *cluster.Replica
-	peers    *cluster.Peers
-	stopping <-chan struct{} // closed on shutdown; aborts waiting for a proof
+	name    string                    // this coordinator's name
+	key     func() ed25519.PrivateKey // returns this coordinator's signing key
+	log     *slog.Logger
+	replica *cluster.Replica
+	peers   *cluster.Peers
+	// stopping is closed on shutdown. Requests that are waiting for a proof then return without
+	// one.
+	stopping <-chan struct{}
 
-	latest atomic.Pointer[attestedHead] // newest head signed by a majority
+	// latest is the newest log head that a majority of the coordinators has signed.
+	latest atomic.Pointer[attestedHead]
 }
 
-// run keeps the signed log head up to date. Nodes accept some records only with a proof that they
-// were committed: releases, erasure and recall orders, and regroupings of a masked job's nodes. run
-// collects the voters' signatures for a new head whenever such a record is added or the voters
-// change.
+// run keeps the signed log head up to date. Nodes accept some audit records only with a proof that
+// the record was committed. These are releases, erasure orders, recall orders, and commands to
+// regroup a masked job's fixed sets. Whenever such a record is added or the roster changes, run has
+// the coordinators sign a new log head.
 func (a *attester) run(ctx context.Context) {
 	releases, read, lastReported := map[releaseName]uint64{}, uint64(0), ""
-	regrouped := uint64(0) // size of the log after the last regrouping record
+	// regrouped is the size of the audit log just after the latest command to regroup a job's fixed
+	// sets. The signed log head must be at least this large to prove that command.
+	regrouped := uint64(0)
 	for ctx.Err() == nil {
 		changed := a.replica.Changed()
 		s := a.replica.State()
 		for ; read < s.Log.Size(); read++ {
 			if r, err := audit.Decode(s.Log.Record(read)); err == nil {
-				// Records that this version cannot decode are skipped; they are not releases.
+				// Remember the position of each release in the audit log, so that nodes can be sent
+				// a proof of the release.
 				if r, ok := r.(*audit.Released); ok {
 					releases[releaseName{r.Model, r.Version}] = read
 				}
@@ -108,9 +115,9 @@ func (a *attester) run(ctx context.Context) {
 	}
 }
 
-// signedHead returns the head of the audit log in s with the voters' signatures, sorted by name. It
-// contacts all voters concurrently and waits until enough of them have signed. It returns an error
-// if fewer than a majority sign.
+// signedHead returns the head of the audit log in s, with the coordinators' signatures sorted by
+// name. It contacts all coordinators concurrently. The enough argument is the number of signatures
+// to wait for. It returns an error if fewer than a majority sign.
 func (a *attester) signedHead(
 	ctx context.Context, s *state.State, enough int,
 ) (audit.Head, error) {
@@ -129,9 +136,10 @@ func (a *attester) signedHead(
 	return h, nil
 }
 
-// prove returns the proof that a record was committed. The find callback returns the record's
-// position in the log, and whether the given head includes the record. prove waits until a majority
-// has signed a head that includes it, and returns nil after a timeout.
+// prove returns a proof that a record is in the audit log. It waits until a majority of the
+// coordinators has signed a log head that includes the record, and returns nil on a timeout. The
+// find callback must return the record's position in the log, and report whether the given head
+// includes the record.
 func (a *attester) prove(ctx context.Context, find func(*attestedHead) (uint64, bool)) []byte {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
@@ -162,9 +170,9 @@ func (a *attester) signHead(h audit.Head) audit.Signature {
 		Signature: seal.Sign(a.key(), audit.DomainHead, h.Message())}
 }
 
-// collectSignatures collects the voters' signatures for a log head, keyed by voter name. It returns
-// when enough voters have signed or all requests have finished. The error explains the missing
-// signatures.
+// collectSignatures requests each coordinator's signature over a log head, and returns the
+// signatures keyed by coordinator name. It returns once the number of signatures reaches the enough
+// argument, or all requests have finished. The error lists the requests that failed.
 func (a *attester) collectSignatures(
 	ctx context.Context, s *state.State, h audit.Head, enough int,
 ) (map[string][]byte, error) {

@@ -21,10 +21,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// backupMagic is the header of a federation backup. It is followed by the replicated state at one
-// log index, and then by each blob that a restored federation needs or retains. Each of these
-// sections is prefixed with its length in eight bytes. A backup contains no private keys. The
-// caller is responsible for encrypting it when writing it to a file.
+// backupMagic is the first line of a federation backup. The next section is a snapshot of the
+// replicated state, followed by one section for each blob. Each section starts with its length in
+// eight bytes. A backup contains no private keys. The caller is responsible for encrypting a backup
+// when writing it to a file.
 const backupMagic = "choir cluster backup 1\n"
 
 // ErrBadBackup is returned for a file that is truncated, damaged or not a backup.
@@ -41,7 +41,8 @@ func (c upkeepService) Backup(
 	if err != nil {
 		return err
 	}
-	// Rounds continue during the backup, so protect its blobs from being deleted as obsolete.
+	// Training continues during the backup, so garbage collection could delete a blob before it has
+	// been copied. Protect the backup's blobs from deletion until the backup ends.
 	defer c.blobKeeper.obsolete.hold(append(backupBlobs(s), keptModels(s)...))()
 	w := bufio.NewWriterSize(chunkWriter{stream.Send}, rpc.ChunkBytes)
 	err = writeBackup(w, s,
@@ -55,9 +56,10 @@ func (c upkeepService) Backup(
 	return nil
 }
 
-// stateToBackUp returns the state after the leader has confirmed that it is up to date. If the
-// confirmation fails, the unconfirmed argument decides the result. If it is true, stateToBackUp
-// builds the state from every entry in this coordinator's log; otherwise it returns an error.
+// stateToBackUp returns the state to write to a backup. Normally the leader must first confirm that
+// this coordinator's state is up to date, and a failed confirmation is an error. If unconfirmed is
+// true, stateToBackUp instead falls back to building the state from all entries in this
+// coordinator's Raft log, including uncommitted entries.
 func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
 	staleErr := c.freshness.confirm(ctx)
 	if staleErr == nil {
@@ -73,8 +75,9 @@ func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*sta
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "backup: %v", err)
 	}
-	// Check again whether the caller is revoked. The first check used only the applied log entries,
-	// and a later entry may contain a revocation.
+	// The caller was authorised using only the Raft log entries that this coordinator has applied.
+	// The state in s includes later entries, which may have revoked the caller's certificate, so
+	// check the caller again.
 	if who := caller(ctx); s.Retired(who.Root) || s.Revoked[seal.Fingerprint(who.Certificate.Raw)] {
 		return nil, status.Errorf(codes.Unauthenticated, "%s %s: %v", who.Role, who.Name, seal.ErrRevoked)
 	}
@@ -116,7 +119,9 @@ func writeBackup(
 			return fmt.Errorf("blob %v: %w", id, err)
 		}
 		if err != nil {
-			continue // this blob is optional, and no coordinator may have it any more
+			// The blob is optional and may have been deleted everywhere, so omit it from the
+			// backup.
+			continue
 		}
 		err = writePart(w, blob, blob.Size())
 		blob.Close()
@@ -153,9 +158,9 @@ func readPart(r io.Reader, limit uint64) ([]byte, error) {
 	return body, err
 }
 
-// keptModels returns the optional blobs of a backup, which are not among backupBlobs. These are the
-// models that jobs retain from past rounds, and the blobs that idleBlobs returns for each job. Jobs
-// created before retention limits existed retain every model; a backup omits their past models.
+// keptModels returns the blobs that a backup includes if they are available, but does not require.
+// These are the models that jobs retain from past rounds, and the blobs that idleBlobs returns. Old
+// jobs that have no retention limit keep every past model, so their past models are omitted.
 func keptModels(s *state.State) (out []state.Digest) {
 	live := backupBlobs(s)
 	for _, j := range s.Jobs {
@@ -174,9 +179,9 @@ func keptModels(s *state.State) (out []state.Digest) {
 	return out
 }
 
-// backupBlobs returns the blobs that a backup must contain. These are the live blobs (see
-// liveBlobs), except those of open rounds. After a restore, an open round's blobs would be useless,
-// because only the lost coordinators could decrypt its updates.
+// backupBlobs returns the blobs that a backup must contain. These are all blobs that are still
+// needed (see liveBlobs), except those of rounds in progress. Such a round cannot continue after a
+// restore, because its updates were encrypted to the keys of the lost coordinators.
 func backupBlobs(s *state.State) []state.Digest {
 	closed := *s
 	closed.Jobs = maps.Clone(s.Jobs)

@@ -11,17 +11,18 @@ import (
 // BackupSummary describes an intact backup.
 type BackupSummary struct {
 	Cluster string
-	Root    string // fingerprint of the root certificate; a restore requires its key
+	// Root is the fingerprint of the root certificate. Restoring the backup requires the matching
+	// root key.
+	Root    string
 	Records uint64 // number of records in the audit log
 	Nodes   int    // number of nodes that are not revoked
 	Jobs    int
 	Blobs   int // number of models, statistics and public datasets
 }
 
-// VerifyBackup checks a decrypted backup. Like Restore, it reads the whole backup, but it needs no
-// key and writes nothing. The state must be intact, all required blobs must be present, and every
-// blob in the backup must be one that the state refers to. Errors wrap ErrBadBackup or
-// state.ErrNewer.
+// VerifyBackup checks a decrypted backup without restoring it. It reads the whole backup, needs no
+// key and writes nothing. It checks that the state is intact, that all required blobs are present,
+// and that there are no unexpected blobs. Errors wrap ErrBadBackup or state.ErrNewer.
 func VerifyBackup(backup io.Reader) (*BackupSummary, error) {
 	s, err := readState(backup)
 	if err != nil {

@@ -20,45 +20,58 @@ const (
 	// inventoryInterval is how often a coordinator checks that its disk has all live blobs. A blob
 	// is live if it may still be needed; see liveBlobs.
 	inventoryInterval = 5 * time.Second
-	// initial backoff before retrying a blob that no peer had; doubles on each retry
-	minRefetchDelay  = time.Second
-	maxRefetchDelay  = 30 * time.Second // maximum backoff
-	replicationGrace = 5 * time.Second  // time allowed for a new blob to be replicated here
+	// If a missing blob cannot be fetched from any peer, the fetch is retried with exponential
+	// backoff. The delay starts at minRefetchDelay and doubles up to maxRefetchDelay.
+	minRefetchDelay = time.Second
+	maxRefetchDelay = 30 * time.Second
+	// replicationGrace is how long this coordinator waits for a peer to send a new blob, before it
+	// treats the blob as missing and fetches it.
+	replicationGrace = 5 * time.Second
 )
 
 // blobKeeper maintains this coordinator's blobs. It fetches missing blobs that are still needed
 // ("live" blobs), periodically reads the stored blobs to detect damage, and deletes blobs that are
 // no longer needed.
 type blobKeeper struct {
-	log         *slog.Logger
-	now         func() time.Time
-	replica     *cluster.Replica
-	blobs       *blobs.Store
-	freshness   *freshnessChecker
-	warnMissing func(error) // logs a rate-limited warning that a live blob is unavailable
+	log       *slog.Logger
+	now       func() time.Time
+	replica   *cluster.Replica
+	blobs     *blobs.Store
+	freshness *freshnessChecker
+	// warnMissing logs a rate-limited warning that a required blob could not be fetched.
+	warnMissing func(error)
 	inventory   *inventory
 	obsolete    obsoleteBlobs
 }
 
-// inventory records which live blobs were on this coordinator's disk at the last scan.
+// inventory records the result of the last disk scan: which of the required blobs this coordinator
+// has, and which are missing.
 type inventory struct {
-	mu      sync.Mutex // guards the fields below
-	scanned bool       // true after the first scan with an up-to-date Raft log
+	mu sync.Mutex // guards the fields below
+	// scanned is true once the disk has been scanned using an up-to-date state. An earlier scan may
+	// have used an outdated list of required blobs.
+	scanned bool
 	present map[state.Digest]bool
 	missing map[state.Digest]missingBlob
-	wake    chan struct{} // capacity 1; signals that a blob has disappeared
+	// wake triggers an early scan when a blob is found to have disappeared from the disk. It has a
+	// capacity of 1.
+	wake chan struct{}
 }
 
-// missingBlob describes a live blob that is not on this coordinator's disk.
+// missingBlob describes a blob that is still needed but is not on this coordinator's disk.
 type missingBlob struct {
-	due time.Time // when the blob starts to count as missing; it may be in transit until then
-	err error     // error of the last fetch; nil if no fetch was attempted
+	// due is the time from which the blob is reported as missing and is fetched. Until then, a peer
+	// may still be sending it.
+	due time.Time
+	err error // error of the last fetch; nil if no fetch was attempted
 }
 
 func newInventory() *inventory { return &inventory{wake: make(chan struct{}, 1)} }
 
-// update records the result of a scan and returns the blobs to fetch now. A new blob gets a grace
-// period. A blob that was present before, or that is missing at startup, is returned immediately.
+// update records the result of a disk scan and returns the missing blobs that should be fetched
+// now. A newly created blob is returned only after replicationGrace, because a peer may still be
+// sending it. There is no such delay for a blob that has disappeared from the disk or was already
+// missing at startup.
 func (k *inventory) update(live, missing []state.Digest, now time.Time) (due []state.Digest) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -105,7 +118,8 @@ func (k *inventory) finish(current bool) {
 	k.scanned = k.scanned || current
 }
 
-// missing returns all live blobs, and the subset that is not on this coordinator's disk.
+// missing returns all blobs that are still needed (live), and those of them that are not on this
+// coordinator's disk (missing).
 func (u *blobKeeper) missing(s *state.State) (live, missing []state.Digest) {
 	live = liveBlobs(s)
 	for _, id := range live {
@@ -116,9 +130,10 @@ func (u *blobKeeper) missing(s *state.State) (live, missing []state.Digest) {
 	return live, missing
 }
 
-// repair fetches the live blobs that are missing from this coordinator's disk. A blob may be
-// missing because the coordinator is new, the disk lost it, or someone deleted it. repair starts
-// once the Raft log is up to date, or after a timeout if there is no leader.
+// repair runs in the background and fetches required blobs that are missing from this coordinator's
+// disk. A blob may be missing because the coordinator is new, the disk lost it, or someone deleted
+// it. The first scan starts once the Raft log is up to date, or after a timeout if there is no
+// leader.
 func (u *blobKeeper) repair(ctx context.Context) {
 	select {
 	case <-u.freshness.firstSet:
@@ -195,12 +210,14 @@ func (u *blobKeeper) awaitNextScan(
 	}
 }
 
-// checkComplete returns an error if a blob that is still needed is missing from the disk. The lost
-// file may have been the last copy, so the coordinator should not be restarted while this error
-// lasts.
+// checkComplete returns an error if a required blob is missing from this coordinator's disk. The
+// error makes the readiness check fail. Do not restart the coordinator while the error lasts,
+// because the lost file may have been the last copy on any disk.
 func (u *blobKeeper) checkComplete() error {
 	_, missing := u.missing(u.replica.State())
-	if len(missing) > 0 { // ignore blobs that have just become obsolete and been deleted
+	// Garbage collection may have deleted a blob during the scan. Read the state again, and ignore
+	// blobs that are no longer needed.
+	if len(missing) > 0 {
 		live := liveBlobs(u.replica.State())
 		missing = slices.DeleteFunc(missing,
 			func(id state.Digest) bool { return !slices.Contains(live, id) })
@@ -237,7 +254,9 @@ func (u *blobKeeper) missingError(lost []state.Digest) error {
 	for _, releases := range s.Releases {
 		for _, r := range releases {
 			for _, v := range r.Variants {
-				rank[v.Blob] = -1 // report releases first
+				// Sort the blobs of releases first, so that the error is more likely to name a
+				// release.
+				rank[v.Blob] = -1
 			}
 		}
 	}
@@ -245,7 +264,8 @@ func (u *blobKeeper) missingError(lost []state.Digest) error {
 		return cmp.Or(cmp.Compare(rank[a], rank[b]), bytes.Compare(a[:], b[:]))
 	})
 	first := lost[0]
-	// prefer a blob whose fetch failed, because its error is more informative
+	// The error names only one of the missing blobs. Prefer a blob that could not be fetched,
+	// because the fetch error explains why it is still missing.
 	for _, id := range lost {
 		if u.inventory.missing[id].err != nil {
 			first = id
@@ -266,7 +286,8 @@ func (u *blobKeeper) missingError(lost []state.Digest) error {
 	return errors.New(text)
 }
 
-// describeBlob describes the purpose of a live blob, for use in messages.
+// describeBlob returns a description of a required blob for use in messages, such as "a model of
+// job X".
 func describeBlob(s *state.State, id state.Digest) string {
 	short := id.String()[:16]
 	for model, rs := range s.Releases {

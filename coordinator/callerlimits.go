@@ -16,26 +16,30 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Limits on the concurrent calls of one caller at one coordinator. A well-behaved node has one poll
-// and one upload in progress. A broken connection that has not been detected yet may add another of
-// each.
+// Limits on the number of concurrent calls that one caller may have at one coordinator. A
+// well-behaved node has one poll and one upload in progress. After a connection breaks, the node's
+// old calls may stay open here for a while, so the limits allow for extra calls.
 const (
 	maxPollsPerCaller   = 4
 	maxUploadsPerCaller = 2
 	maxCallsPerCaller   = 32
-	// A node keeps one Exchange call open per masked job. These calls have a separate limit so that
-	// they cannot block the node's other calls.
+	// A node keeps one secure aggregation stream (the Exchange RPC) open for each masked job. These
+	// streams have a separate limit so that they cannot block the node's other calls.
 	maxExchangesPerCaller = 64
 	maxAnonymousCalls     = 16 // per IP address, for callers without a certificate
 )
 
 // callerLimits tracks the calls and upload bytes that each caller has in progress.
 type callerLimits struct {
-	mu             sync.Mutex // guards the fields below
-	calls          map[string]int
-	bytes          map[string]int64
-	enrolmentLocks map[string]chan struct{} // serialises enrolments per address
-	lockUsers      map[string]int           // number of callers that hold or wait for each lock
+	mu    sync.Mutex // guards the fields below
+	calls map[string]int
+	bytes map[string]int64
+	// enrolmentLocks holds one lock per IP address, so that only one enrolment from each address
+	// runs at a time.
+	enrolmentLocks map[string]chan struct{}
+	// lockUsers counts the callers that hold or wait for each enrolment lock. A lock is deleted
+	// when its count reaches 0.
+	lockUsers map[string]int
 }
 
 func newCallerLimits() *callerLimits {
@@ -115,7 +119,8 @@ func (l *callerLimits) lockEnrolment(ctx context.Context, address string) (done 
 func (c *Coordinator) admitCall(ctx context.Context, method string) (leave func(), err error) {
 	id := caller(ctx)
 	switch {
-	// no limit: coordinators are few and known, and send batches in bursts
+	// Calls from other coordinators are not limited. There are only a few coordinators, they are
+	// authenticated, and they make many calls at once when they replicate batches of updates.
 	case id.Role == seal.RoleCoordinator:
 		return func() {}, nil
 	case id.Role == seal.RoleNone:

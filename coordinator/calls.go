@@ -34,25 +34,28 @@ var (
 type freshness int
 
 const (
-	// anyFreshness means that the response does not depend on an up-to-date state, or that the
-	// handler does its own check.
+	// anyFreshness skips the check that this coordinator's state is up to date. It is for calls
+	// that tolerate an outdated state, and for calls whose handler performs the check itself.
 	anyFreshness freshness = iota + 1
-	// unlessBehind rejects the call if this coordinator is known to lag behind the others. The
-	// check sends no message, so a caller without a certificate cannot cause traffic between
-	// coordinators. If there is no leader, the call is accepted, and any log entry that it proposes
-	// waits until a leader is elected.
+	// unlessBehind rejects the call if this coordinator is known to lag behind the leader. It uses
+	// the result of the last background check, so a caller without a certificate cannot cause
+	// traffic between coordinators. If there is no leader, the call is accepted, and any change
+	// that it makes waits until a leader is elected.
 	//
-	// After a restart, both unlessBehind and unlessStale reject calls until the log has been
+	// After a restart, both unlessBehind and unlessStale reject calls until the Raft log has been
 	// replayed.
 	unlessBehind
 	// unlessStale rejects the call if this coordinator is known to lag behind or cannot reach a
-	// leader. The check sends no message, but the response may be a few seconds out of date.
+	// leader. It uses the result of the last background check instead of contacting the leader, so
+	// the response may be a few seconds out of date.
 	unlessStale
-	// confirmed makes the call a linearisable read: after the call arrives, the leader confirms
-	// that this coordinator has applied every entry committed so far.
+	// confirmed guarantees that the response reflects every change committed before the call (a
+	// linearisable read). The coordinator requests the leader's commit index, and applies the Raft
+	// log up to that index before it responds.
 	confirmed
-	// command is the level for calls that propose a log entry. It is like the confirmed level, but
-	// if there is no leader, it waits for an election for as long as a commit would.
+	// command is the consistency level for calls that change the replicated state. It performs the
+	// same check as the level named confirmed. If there is no leader, it also waits up to
+	// cluster.CommitTimeout for an election.
 	command
 )
 
@@ -64,17 +67,19 @@ var calls = map[string]callRule{
 	cluster.ProtoHTTP:   {readers, anyFreshness},
 
 	choirv1.Enrolment_Enrol_FullMethodName: {byNodesOrAnonymous, unlessBehind},
-	// A stale state might lack recent revocations.
+	// Renewing a certificate requires a recent state. With an outdated state, this coordinator
+	// might renew the certificate of a node that has just been revoked.
 	choirv1.Enrolment_Renew_FullMethodName: {byNodesOrAnonymous, unlessStale},
 	choirv1.Enrolment_Join_FullMethodName:  {byAnonymous, unlessBehind},
-	// A stale state is harmless: the response is either inconclusive or reports that a membership
-	// has permanently ended.
+	// This call reports whether the caller has been removed from the federation. Removal is
+	// permanent, so an outdated state can delay that report but cannot make it wrong.
 	choirv1.Enrolment_Membership_FullMethodName: {byAnonymous, anyFreshness},
 
-	// The caller can verify the response, which is signed by the root key.
+	// This call returns the record of the last restore from a backup. The record is signed by the
+	// root key, so the caller can verify it whichever coordinator sends it.
 	choirv1.Restorations_Restoration_FullMethodName: {byAnonymous, anyFreshness},
-	// The caller can verify each roster in the response, which is signed by a majority of the
-	// coordinators.
+	// This call returns rosters, each signed by a majority of the coordinators. The caller can
+	// verify them, so this coordinator does not have to be up to date.
 	choirv1.Rosters_CatchUp_FullMethodName: {byAnonymous, anyFreshness},
 
 	choirv1.Withdrawals_Withdraw_FullMethodName: {byAnonymous, unlessBehind},
@@ -84,11 +89,13 @@ var calls = map[string]callRule{
 	choirv1.Nodes_GetOutcome_FullMethodName: {byNodes, unlessStale},
 	// A blob's ID is the hash of its content, so a blob cannot be out of date.
 	choirv1.Nodes_GetBlob_FullMethodName: {byNodes, anyFreshness},
-	// A release never changes.
+	// A published release never changes, so this coordinator does not have to be up to date to
+	// return one.
 	choirv1.Nodes_GetRelease_FullMethodName: {byNodes, anyFreshness},
 
 	choirv1.Successions_Succeed_FullMethodName: {byNodes, command},
-	// A majority has signed the log head, and nodes detect an outdated one.
+	// This coordinator does not have to be up to date to return a log head. A majority of the
+	// coordinators has signed the head, and nodes can detect that a head is outdated.
 	choirv1.Heads_Prove_FullMethodName: {byNodes, anyFreshness},
 
 	choirv1.Masking_Exchange_FullMethodName: {byNodes, unlessStale},
@@ -99,7 +106,8 @@ var calls = map[string]callRule{
 	choirv1.Operators_WatchJob_FullMethodName:    {readers, confirmed},
 	choirv1.Operators_GetRelease_FullMethodName:  {readers, confirmed},
 	choirv1.Operators_GetBlob_FullMethodName:     {byOperators, confirmed},
-	// The handler requests the leader's confirmation itself, and reports if that fails.
+	// GetStatus must be able to report that there is no leader. Its handler therefore checks with
+	// the leader itself whether the state is up to date.
 	choirv1.Operators_GetStatus_FullMethodName:          {readers, anyFreshness},
 	choirv1.Operators_GetBundle_FullMethodName:          {readers, confirmed},
 	choirv1.Operators_ListTokens_FullMethodName:         {byOperators, confirmed},
@@ -118,7 +126,8 @@ var calls = map[string]callRule{
 	choirv1.Operators_ControlJob_FullMethodName:         {byOperators, command},
 	choirv1.Upkeep_DeleteJob_FullMethodName:             {byOperators, command},
 	choirv1.Operators_ListReleases_FullMethodName:       {readers, confirmed},
-	// Like GetStatus, the handler requests the leader's confirmation itself.
+	// A backup can be forced when there is no leader. The handler therefore checks with the leader
+	// itself whether the state is up to date.
 	choirv1.Upkeep_Backup_FullMethodName:        {byOperators, anyFreshness},
 	choirv1.Upkeep_DeleteRelease_FullMethodName: {byOperators, command},
 

@@ -16,9 +16,10 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// certificates holds this coordinator's identity certificate and issuing certificate, both signed
-// by the same root. The two keys never change. A root rotation or a renewal replaces all
-// certificates together.
+// certificates holds this coordinator's two certificates, both signed by the same root. The
+// identity certificate authenticates the coordinator, and the issuing certificate lets it sign node
+// certificates. A root rotation or a renewal replaces the certificates together, but their private
+// keys never change.
 type certificates struct {
 	root       *x509.Certificate
 	credential *seal.Credential
@@ -71,7 +72,10 @@ func (c *Coordinator) syncIdentityOnce(s *state.State) error {
 	was := c.certificates.Load()
 	if !ok || len(v.Issuer) == 0 || c.usesAgreedCertificates(s) || !c.isSelf(v) ||
 		s.RosterVersion() <= was.since {
-		return nil // nothing new; during log replay the state may hold older certificates
+		// There are no newer certificates to install. While the Raft log is replayed after a
+		// restart, the state may contain older certificates, which must not replace the current
+		// ones.
+		return nil
 	}
 	root, err := seal.ParseRoot(s.Root)
 	if err != nil {
@@ -91,7 +95,8 @@ func (c *Coordinator) syncIdentityOnce(s *state.State) error {
 		return err
 	}
 	c.certificates.Store(next)
-	c.peers.CloseExcept(nil) // reconnect to peers with the new certificates
+	// Close all peer connections, so that they are reopened with the new certificates.
+	c.peers.CloseExcept(nil)
 	c.deps.Log.Info("this coordinator's certificates were replaced", "root",
 		seal.Fingerprint(root.Raw), "expires", next.expires)
 	return nil
@@ -115,8 +120,9 @@ func editIdentity(dir string, box *seal.Box, edit func(*identity)) error {
 	return id.save(dir, box)
 }
 
-// usesAgreedCertificates reports whether this coordinator uses the certificates that the state
-// holds for it. The issuing certificate is compared only if the state holds one.
+// usesAgreedCertificates reports whether this coordinator's certificates match those recorded for
+// it in the replicated state. If the state records no issuing certificate, only the identity
+// certificate chain is compared.
 func (c *Coordinator) usesAgreedCertificates(s *state.State) bool {
 	v, ok := s.Coordinator(c.cfg.Name)
 	own := c.certificates.Load()
@@ -130,8 +136,9 @@ func (c *Coordinator) isSelf(v state.Coordinator) bool {
 	return certifies(v.Chain, c.certificates.Load().key().Public().(ed25519.PublicKey))
 }
 
-// ownChain returns this coordinator's certificate chain, followed by the roots' cross-certificates,
-// for inclusion in signed responses.
+// ownChain returns the certificates to attach to a signed response: this coordinator's chain,
+// followed by the cross-certificates from past root rotations. The cross-certificates let a
+// recipient that trusts only an earlier root verify the chain.
 func (c *Coordinator) ownChain() [][]byte {
 	return append(slices.Clone(c.certificates.Load().credential.Chain), c.replica.State().Crosses()...)
 }

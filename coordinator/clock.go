@@ -1,5 +1,6 @@
 package coordinator
 
-// ClockChanged notifies the coordinator that the clock in Deps.Now has jumped. A job whose next run
-// is now due starts immediately instead of within a second, and an expired epoch key is replaced.
+// ClockChanged notifies the coordinator that the clock in Deps.Now has jumped, so that it rechecks
+// its schedules immediately. It starts any job runs that have become due, and replaces its epoch
+// key if the key has expired.
 func (c *Coordinator) ClockChanged() { c.replica.Wake() }

@@ -28,25 +28,27 @@ import (
 type Config struct {
 	Name    string // name of this coordinator; also its Raft server ID
 	Cluster string // name of the federation
-	Dir     string // directory for keys, log, blobs and spool; created with mode 0700
+	// Dir is the directory for the keys, the Raft log, the blobs and uploads in progress. It is
+	// created with mode 0700.
+	Dir     string
 	Address string // host:port that nodes and peers connect to; default: the listener's address
 	Listen  string // host:port to listen on; default: Address
 	Health  string // loopback host:port for /healthz, /readyz and /metrics; empty disables them
 
-	// MayMove allows the only coordinator of a federation to start with an Address that differs
-	// from its registered address.
+	// MayMove allows the coordinator to start with an Address other than the one it was registered
+	// with. This works only in a federation with a single coordinator.
 	MayMove bool
 
 	// Metrics configures a /metrics endpoint for a collector on another machine. The zero value
 	// disables the endpoint.
 	Metrics scrape.Config
 
-	// Voters lists the initial coordinators, including this one. The list must be the same on each
-	// of them. It is read from Dir if Deps has no credential.
+	// Voters lists the federation's initial coordinators, including this one. All of them must be
+	// given the same list. If Deps.Credential is nil, the list is read from Dir instead.
 	Voters []cluster.Voter
 
-	// Officers lists the SHA-256 digests of the officers' public keys, in order. The initial
-	// coordinators write them into the genesis record.
+	// Officers lists the SHA-256 digests of the initial privacy officers' public keys, in order.
+	// They are stored in the first record of a new federation.
 	Officers [][]byte
 	// OfficerRequired makes every job in the federation require an officer's approval. Setting it
 	// to false later does not remove the requirement.
@@ -62,8 +64,8 @@ type Config struct {
 	// default 24 h.
 	EpochLife time.Duration
 	MaxUpdate int64 // maximum size of an encrypted update in bytes, in [1 KiB, 1 GiB]; default 1 GiB
-	// Memory is a size such as 8GiB. The coordinator rejects jobs that would need more memory. The
-	// default is the memory of the machine or container.
+	// Memory is the amount of memory that the coordinator may use, such as 8GiB. The coordinator
+	// rejects jobs that would need more. The default is the memory of the machine or container.
 	Memory string
 }
 
@@ -162,8 +164,8 @@ func (c Config) memoryBytes() (int64, error) {
 	return size, err
 }
 
-// checkAddresses rejects an address that cannot be dialled. Such an address would otherwise be
-// stored in the log, in tokens and in CLI contexts.
+// checkAddresses validates Address and Listen. Address must be one that other machines can connect
+// to, because it is copied into the Raft log, join tokens and CLI contexts.
 func (c Config) checkAddresses() error {
 	host, err := hostOfAddress(c.Address)
 	if err != nil {
@@ -207,11 +209,12 @@ type Deps struct {
 	Rand io.Reader
 	// Root is the federation's root certificate. It may be nil only if Credential is nil.
 	Root *x509.Certificate
-	// Credential is an identity with the coordinator role. If it is nil, Credential, Root and
-	// Issuer are read from Config.Dir.
+	// Credential is this coordinator's certificate chain and private key. If it is nil, Credential,
+	// Root and Issuer are read from Config.Dir.
 	Credential *seal.Credential
 	Issuer     *seal.Issuer // issues node certificates
-	// Keys opens the data key in a directory. If it is nil, seal.OpenKeys is used.
+	// Keys loads the key that encrypts the coordinator's files (the data key) from a directory. If
+	// Keys is nil, seal.OpenKeys is used.
 	Keys func(dir string) (*seal.Box, error)
 	// Observe holds optional event callbacks.
 	Observe Observer
@@ -223,17 +226,17 @@ type Deps struct {
 	//
 	// Algorithm overrides the algorithm in the job specification.
 	Algorithm jobspec.Builder
-	// Available reports whether a node is available in a round. If it is set, a round waits for all
-	// available nodes.
+	// Available simulates node availability in experiments. It reports whether a node can
+	// participate in a round. If Available is set, each round waits for all available nodes.
 	Available func(job string, round uint64, node string) bool
-	// Trusted computes the coordinator's own update, for strategies such as FLTrust that compare
-	// the nodes' updates with it. The function must supply the training examples itself, because w
-	// contains none.
+	// Trusted computes a reference update on the coordinator. Strategies such as FLTrust compare
+	// the nodes' updates with this reference. The argument w contains no training examples, so the
+	// function must supply its own.
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
 }
 
-// dataKey opens the data key of a coordinator's directory. It creates a new key only if the
-// directory contains no encrypted files yet.
+// dataKey loads the key that encrypts the files in a coordinator's directory. If the key is
+// missing, dataKey creates one, unless the directory already contains encrypted files.
 func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
 	if err := seal.KeyLost(keys, dir, identityFile, joiningFile, cluster.LogFile, "snapshots/*",
@@ -254,34 +257,36 @@ type Observer struct {
 	// Leading is called when this coordinator has become the leader and has applied all previously
 	// committed entries.
 	Leading func(coordinator string, term uint64)
-	// called when this coordinator applies a round's start
+	// RoundOpened is called when this coordinator applies the Raft log entry that opens a round.
 	RoundOpened func(coordinator string, e RoundEvent)
-	// Spooled is called when an update has been verified and stored durably on this coordinator,
-	// before it is committed.
+	// Spooled is called when this coordinator has received and verified an update. At that point
+	// the update is in a temporary file and has not been committed yet.
 	Spooled func(coordinator string, e RoundEvent, node string)
-	// BatchApplied is called when this coordinator applies a batch, whichever coordinator proposed
-	// the batch.
+	// BatchApplied is called when this coordinator applies the Raft log entry that commits a batch
+	// of updates. The batch may come from any coordinator.
 	BatchApplied func(coordinator string, e RoundEvent, b BatchEvent)
 	// StepFailed is called on the leader when a round's updates do not produce a usable model.
 	StepFailed func(coordinator string, e RoundEvent, err error)
-	// RoundClosed is called when this coordinator applies the closing of a round. It is not called
-	// for abandoned rounds.
+	// RoundClosed is called when this coordinator applies the Raft log entry that closes a round.
+	// It is not called for abandoned rounds.
 	RoundClosed func(coordinator string, e RoundEvent)
-	// Released is called when this coordinator applies a release. Versions start at 1.
+	// Released is called when this coordinator applies the Raft log entry that publishes a release.
+	// Versions start at 1.
 	Released func(coordinator string, model string, version uint64)
 	// Shared is called on the leader once it has determined which nodes of a masked round have
 	// distributed their secret shares. The shares argument holds each group's encrypted shares. The
 	// callback must not modify its shares or roster argument.
 	Shared func(coordinator string, e RoundEvent, roster *secagg.Roster, shares []secagg.Messages)
-	// Answered is called when this coordinator has decrypted and verified a node's response in the
-	// unmasking step. The response is secret.
+	// Answered is called in a masked round when this coordinator has decrypted and verified a
+	// node's response to the unmasking request. The response must be kept secret.
 	Answered func(coordinator string, e RoundEvent, node string, answer []byte)
 }
 
 // RoundEvent identifies one attempt at a round.
 type RoundEvent struct {
-	Job     string // job name
-	Round   uint64 // round number; 0 is the statistics round
+	Job string // job name
+	// Round is the round number. Round 0 collects column statistics before training starts.
+	Round   uint64
 	Attempt uint32 // attempt number, starting at 1
 	Kind    string // "statistics", "train" or "evaluate"
 }

@@ -15,19 +15,25 @@ import (
 )
 
 const (
-	confirmationBatchDelay = time.Second // how long a batch waits for more confirmations
-	maxConfirmationBatch   = 280         // 280 confirmations of up to 220 bytes fit in one command
+	// confirmationBatchDelay is how long to collect nodes' confirmations before committing them
+	// together.
+	confirmationBatchDelay = time.Second
+	// maxConfirmationBatch is the maximum number of confirmations in one Raft command. Each takes
+	// up to 220 bytes, so 280 of them fit within the command size limit.
+	maxConfirmationBatch = 280
 )
 
 // confirmationQueue buffers nodes' confirmations of erasure and recall orders until they are
-// committed to the log. The queue is not persisted: a node resends a confirmation for as long as
-// poll responses show that the log lacks it.
+// committed to the audit log. The queue is kept in memory only. Losing it is harmless, because a
+// node resends each confirmation until the confirmation has been committed.
 type confirmationQueue struct {
 	proposer *cluster.Proposer
-	added    chan struct{} // capacity 1; signals new confirmations
+	// added wakes the run method when confirmations have been queued. It has a capacity of 1.
+	added chan struct{}
 
-	mu      sync.Mutex                               // guards waiting
-	waiting map[string]map[uint64]audit.Confirmation // keyed by node name and order number
+	mu sync.Mutex // guards waiting
+	// waiting holds the uncommitted confirmations, keyed by node name and then by order number.
+	waiting map[string]map[uint64]audit.Confirmation
 }
 
 // add queues the confirmations that a node has sent. It skips any that are not authentic or are
@@ -41,7 +47,9 @@ func (q *confirmationQueue) add(s *state.State, node string, encoded [][]byte) e
 		}
 		batch = append(batch, c)
 	}
-	fresh, _ := s.SiftConfirmations(batch) // a restarted node may send duplicates
+	// Keep only confirmations that are valid and new. A node that has restarted may resend
+	// confirmations that are already committed.
+	fresh, _ := s.SiftConfirmations(batch)
 	q.put(fresh)
 	return nil
 }
@@ -92,8 +100,9 @@ func (q *confirmationQueue) run(ctx context.Context) {
 			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
 				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: q.proposer.Now().UnixMilli(),
 					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}
-			// Queue the batch again after an error, unless the command was rejected. A rejection
-			// means that the log already contains all of these confirmations.
+			// If the commit fails, queue the confirmations again for a retry. A rejected command is
+			// not retried, because a rejection means that all its confirmations are already in the
+			// audit log.
 			if err := q.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
 				q.put(batch)
 			}

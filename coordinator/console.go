@@ -98,8 +98,8 @@ func (c consoleSource) Cluster(ctx context.Context) (web.Cluster, error) {
 	return out, nil
 }
 
-// Waiting returns why a job is waiting and why each excluded node is excluded, as GetJob reports
-// them.
+// Waiting returns the reason why a job is waiting. It also returns the nodes that are excluded from
+// the job, with the reason for each. The information is the same as in GetJob.
 func (c consoleSource) Waiting(
 	ctx context.Context, job string,
 ) (reason string, leftOut map[string]string) {
@@ -110,7 +110,9 @@ func (c consoleSource) Waiting(
 	}
 	now := c.statuses(ctx, s, j)[0]
 	if reason = reasonpb.Of(now).String(); reason == j.Why().String() {
-		reason = "" // the page already shows the job's stored reason
+		// The console page already shows the reason that is stored with the job, so do not repeat
+		// it.
+		reason = ""
 	}
 	leftOut = map[string]string{}
 	for _, n := range now.LeftOut {
@@ -128,7 +130,8 @@ func (c consoleSource) Canary(
 	return r.GetCanary(), err
 }
 
-// Nodes returns the status of all nodes, as ListNodes does, but without their round counts.
+// Nodes returns the status of all nodes. Unlike ListNodes, it does not count the rounds in which
+// each node participated.
 func (c consoleSource) Nodes(ctx context.Context, s *state.State) []*choirv1.NodeStatus {
 	return c.nodeStatuses(ctx, s, s.NodeNames(), modelNames(s))
 }
@@ -138,8 +141,8 @@ func (c consoleSource) Overview(ctx context.Context, s *state.State) *choirv1.Ov
 	return c.overview(ctx, s)
 }
 
-// Condition returns the part of a node's condition report that may be shown, the node's alerts, and
-// the federation overview.
+// Condition returns the data for a node's console page: the node's redacted health report, the
+// alerts that affect the node, and the federation overview.
 func (c consoleSource) Condition(
 	ctx context.Context, s *state.State, node string,
 ) (*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview) {

@@ -75,11 +75,17 @@ type Coordinator struct {
 	logDamage  damageLog
 
 	// This coordinator's identity and trust roots.
-	onDisk bool // the identity was loaded from the directory
-	// the address stored in the identity file; after startup, only syncIdentity accesses it
+	// onDisk is true if the keys and certificates were loaded from the directory rather than passed
+	// in Deps.
+	onDisk bool
+	// savedAddress is this coordinator's address as stored in its identity file. It needs no lock,
+	// because only the syncIdentity goroutine accesses it after startup.
 	savedAddress string
-	bootstraps   bool             // initialises the Raft log with the initial voters
-	epochs       *keyring.Keyring // decrypts updates sent to this coordinator
+	// bootstraps is true if this is one of the federation's initial coordinators. Such a
+	// coordinator creates the Raft log instead of receiving it from a peer.
+	bootstraps bool
+	// epochs holds the epoch keys, which decrypt the updates sent to this coordinator.
+	epochs       *keyring.Keyring
 	certificates atomic.Pointer[certificates]
 	trustedRoots atomic.Pointer[rootCache]
 	callers      seal.Known // cache of verified caller certificates
@@ -96,9 +102,12 @@ type Coordinator struct {
 	attester     *attester
 	roster       atomic.Pointer[signedRoster] // newest roster signed by a majority
 	rosterOffers rosterOffers
-	laterRestore atomic.Bool // true once a node has rejected the last restore as outdated
+	// laterRestore is true once a node has rejected this federation's last restore from a backup,
+	// because the node has seen a restore with the same or a higher number. The flag ensures that
+	// the warning about this is logged only once.
+	laterRestore atomic.Bool
 
-	// Nodes and their rounds.
+	// Components that track nodes and run training rounds.
 	presence      *presence.Tracker
 	rounds        *rounds.Rounds
 	meter         *meter.Meter
@@ -109,14 +118,16 @@ type Coordinator struct {
 	assessments   *monitor.Assessments
 	started       time.Time
 
-	// Calls and background work.
+	// Limits on incoming calls, monitoring endpoints and background tasks.
 	limits     *callerLimits
 	enrolments chan struct{} // semaphore that limits concurrent enrolments
 	metrics    *metrics
-	health     net.Listener   // nil unless Config.Health is set
-	scraped    *scrape.Server // nil unless Config.Metrics is set
-	tasks      tasks.Group
-	stopping   chan struct{} // closed when Run starts to shut down
+	// health is the listener for health checks. It is nil unless Config.Health is set.
+	health net.Listener
+	// scraped serves metrics to remote collectors. It is nil unless Config.Metrics is set.
+	scraped  *scrape.Server
+	tasks    tasks.Group
+	stopping chan struct{} // closed when Run starts to shut down
 
 	mu   sync.Mutex // guards load
 	load int        // number of updates being processed
@@ -134,12 +145,16 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	}
 	check := cfg.Validate
 	if deps.Credential == nil {
-		check = cfg.checkSelf // the remaining settings are read from disk
+		// Validate only the name, directory and addresses for now. The other settings are validated
+		// after the identity file has been read, because that file supplies some of them.
+		check = cfg.checkSelf
 	}
 	if err := check(); err != nil {
 		return nil, err
 	}
-	if deps.Credential == nil && !Furnished(cfg.Dir) { // check before anything is created
+	// Fail early if the directory was never initialised, so that no directory or lock file is
+	// created.
+	if deps.Credential == nil && !Furnished(cfg.Dir) {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, noIdentityError(cfg.Dir))
 	}
 	if err := osfile.MkdirAll(cfg.Dir); err != nil {
@@ -240,8 +255,9 @@ func (c *Coordinator) openDir() (err error) {
 	return c.openRounds()
 }
 
-// foundingVoters returns the voters with which an empty Raft log is bootstrapped. It returns nil
-// for a coordinator that joined later, because such a coordinator receives the log from its peers.
+// foundingVoters returns the initial members of the Raft cluster, which are written to an empty
+// Raft log. It returns nil for a coordinator that joined later, because such a coordinator receives
+// the log from its peers.
 func (c *Coordinator) foundingVoters() []cluster.Voter {
 	if !c.bootstraps {
 		return nil
@@ -249,7 +265,7 @@ func (c *Coordinator) foundingVoters() []cluster.Voter {
 	return c.cfg.Voters
 }
 
-// blobPeers returns all voters except this coordinator, as peers for blob replication.
+// blobPeers returns the other coordinators, to which blobs are replicated.
 func (c *Coordinator) blobPeers() []blobs.Peer {
 	var out []blobs.Peer
 	for _, v := range c.voters() {
@@ -310,7 +326,9 @@ func (c *Coordinator) start() (err error) {
 		c.wire.Close()
 		return errors.Join(addressMismatchError(c.cfg, c.savedAddress), c.replica.Close(false))
 	}
-	c.wire.Start() // only after the replica is open: admitting a connection reads its state
+	// Start accepting connections only after the Raft replica is open, because authorising a
+	// connection requires the replicated state.
+	c.wire.Start()
 	if c.members, err = cluster.OpenMembers(c.cfg.Name, c.cfg.Address, c.voters, c.wire); err != nil {
 		c.wire.Close()
 		return errors.Join(err, c.replica.Close(false))
@@ -369,8 +387,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		err = fmt.Errorf("run coordinator %s: serve: %w", c.cfg.Name, err)
 		served <- nil
 	}
-	// Release calls that are blocked on a failing disk. Otherwise the shutdown would hang while it
-	// waits for those calls.
+	// If the disk is failing, Raft may be retrying a write indefinitely. Stop these retries, or the
+	// shutdown would hang waiting for the calls that they block.
 	c.replica.StopWaitingForDisk()
 	close(c.stopping)
 	cancel()
@@ -400,8 +418,9 @@ func (c *Coordinator) Kill() {
 	c.wire.Kill()
 }
 
-// trackUpload counts an update towards this coordinator's load, from its first byte until its
-// outcome is known. The load is gossiped to the other coordinators.
+// trackUpload adds one to this coordinator's load, which is the number of updates that it is
+// processing. The load is gossiped to the other coordinators. Call trackUpload when an upload
+// starts, and call done when the update's outcome is known.
 func (c *Coordinator) trackUpload() (done func()) {
 	change := func(by int) {
 		c.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// diskUsageInterval is how long the measured size of the directory is cached. The directory may
-// contain ten thousand files.
+// diskUsageInterval is how long the measured size of the coordinator's directory is cached.
+// Measuring is slow, because the directory may contain ten thousand files.
 const diskUsageInterval = 30 * time.Second
 
 // diskUsage measures and caches the size of a coordinator's directory.
@@ -45,7 +45,8 @@ func (u *diskUsage) get(now time.Time) dirSizes {
 		size := uint64(info.Size())
 		u.known.bytes += size
 		if strings.HasPrefix(path, blobs) && !strings.HasPrefix(d.Name(), ".") {
-			// Names that start with a dot belong to blobs that are still being written.
+			// Count only complete blobs. A blob that is still being written has a file name that
+			// starts with a dot.
 			u.known.blobs++
 			u.known.blobBytes += size
 		}

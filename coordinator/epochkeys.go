@@ -13,9 +13,9 @@ import (
 // epochRetry is the retry delay after a failure to create, announce or destroy an epoch key.
 const epochRetry = time.Second
 
-// runEpochKeys keeps the epoch keys consistent with the replicated state. It commits the public
-// half of each new key, rotates the key when it is too old or a job has ended, and destroys keys
-// that no round references any more.
+// runEpochKeys manages this coordinator's epoch keys in the background. It creates a new key when
+// the current one is too old or a job has ended, and publishes the public key through the Raft log.
+// It destroys old keys once no round needs them.
 func (c *Coordinator) runEpochKeys(ctx context.Context) {
 	ended, first := 0, true
 	for ctx.Err() == nil {
@@ -58,7 +58,8 @@ func (c *Coordinator) maintainEpochKeys(ctx context.Context, s *state.State, due
 		return nil
 	}
 	newest := c.epochs.Newest()
-	// rotate only if the newest key is already in the Raft log
+	// Create a new epoch key only if the current key has already been published in the Raft log.
+	// Otherwise the current key is published first, below.
 	if due && v.Epoch.Epoch == newest.Epoch {
 		if err := c.epochs.Rotate(); err != nil {
 			return err

@@ -15,14 +15,16 @@ import (
 )
 
 const (
-	quorumTimeout = 5 * time.Second // how long a removal waits for a majority to respond
+	// quorumTimeout is how long a request to remove a coordinator waits for a majority of the
+	// remaining coordinators to respond.
+	quorumTimeout = 5 * time.Second
 	quorumRetry   = 200 * time.Millisecond
 )
 
-// checkRemainingQuorum checks that a majority of the remaining voters is reachable before a
-// coordinator is removed. Without such a majority nothing could be committed, so the removal could
-// not be undone. It retries for up to quorumTimeout, because a voter may be slow or may have just
-// started.
+// checkRemainingQuorum is called before a coordinator is removed. It checks that a majority of the
+// remaining coordinators is reachable. Otherwise the cluster could commit nothing after the
+// removal, not even a command to undo it. The check retries for up to quorumTimeout, because a
+// coordinator may be slow or may have just started.
 func (c operatorsService) checkRemainingQuorum(
 	ctx context.Context, s *state.State, leaving string,
 ) error {
@@ -43,8 +45,8 @@ func (c operatorsService) checkRemainingQuorum(
 	}
 }
 
-// responsiveVoters counts the voters that respond. The count includes this coordinator and excludes
-// the leaving one.
+// responsiveVoters counts the reachable coordinators, including this one. The coordinator that is
+// being removed (leaving) is never counted.
 func (c operatorsService) responsiveVoters(
 	ctx context.Context, s *state.State, leaving string,
 ) (n int) {
@@ -58,14 +60,16 @@ func (c operatorsService) responsiveVoters(
 	return n
 }
 
-// evacuate ensures that every live blob is stored on a majority of the remaining voters before a
-// coordinator is removed. It copies the blobs that this coordinator has or can fetch. It returns an
-// error, which prevents the removal, if a blob would have too few copies.
+// evacuate is called before a coordinator is removed. It copies every required blob to the
+// remaining coordinators, so that no data is lost. If a blob cannot be stored on a majority of
+// them, evacuate returns an error, which prevents the removal.
 func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving string) error {
 	stay := slices.DeleteFunc(c.blobPeers(), func(p blobs.Peer) bool { return p.Name == leaving })
 	all := len(stay)
 	if leaving != c.cfg.Name {
-		all++ // this coordinator also remains
+		// The stay list contains only peers. Count this coordinator too, because it is not being
+		// removed.
+		all++
 	}
 	if all == 0 {
 		return errors.New("the last coordinator cannot be removed")
@@ -73,7 +77,8 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 	for _, id := range liveBlobs(s) {
 		err := c.blobs.Repair(ctx, id)
 		if own := (*blobs.LocalDiskError)(nil); err != nil &&
-			// tolerate a disk error here if this coordinator is leaving
+			// If this coordinator is the one being removed, it does not need its own copy of the
+			// blob, so a failure to write to its disk is ignored.
 			(leaving != c.cfg.Name || !errors.As(err, &own)) {
 			return fmt.Errorf("fetch required blob %v: %w", id, err)
 		}
@@ -116,7 +121,9 @@ func liveBlobs(s *state.State) (out []state.Digest) {
 	for _, j := range s.Jobs {
 		add(j.Model, j.Statistics, j.Strategy, j.Best.Model, j.Shadow.Blob)
 		for _, spec := range j.Specs() {
-			add(schemaBlob(spec)) // needed even after the job ends, because it may be continued
+			// Keep the schema even after the job has ended, because an operator may continue the
+			// job later.
+			add(schemaBlob(spec))
 			if !j.Ended() {
 				add(publicSets(spec)...)
 			}

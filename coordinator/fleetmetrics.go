@@ -18,26 +18,31 @@ import (
 )
 
 const (
-	maxModelSeries = 32 // maximum number of models with their own series, taken in name order
-	maxLabelValues = 8  // distinct values kept per label that nodes supply; the rest become "other"
+	// maxModelSeries is the maximum number of models for which per-model metrics are exported. If
+	// there are more models, the first ones in alphabetical order are used.
+	maxModelSeries = 32
+	// maxLabelValues limits the number of distinct values of a Prometheus label whose values come
+	// from nodes, such as the program version. Less common values are merged into "other".
+	maxLabelValues = 8
 	// A node renews its certificate days before it expires, so a remaining lifetime below
 	// expiresSoon means that renewal has failed.
 	expiresSoon = 48 * time.Hour
-	// The metrics about all nodes are expensive to compute, so they are cached. The cache lifetime
-	// is the computation time multiplied by cacheAgeFactor, which limits scrapes to 2% of one core.
-	// The lifetime is at most maxCacheAge.
+	// The metrics about all nodes are expensive to compute, so they are cached. The cache stays
+	// valid for cacheAgeFactor times as long as the computation took, up to maxCacheAge. With a
+	// factor of 50, frequent scrapes use about 2% of one core.
 	cacheAgeFactor = 50
 	maxCacheAge    = time.Minute
 )
 
-// fleetMetrics is a Prometheus collector for the federation overview and for counts of the nodes
-// that are not revoked. No label contains a node name, so the number of series does not grow with
-// the number of nodes.
+// fleetMetrics is a Prometheus collector that exports the federation overview and node counts.
+// Revoked nodes are not counted. No label contains a node name, so the number of time series does
+// not grow with the number of nodes.
 type fleetMetrics struct {
 	fetch func() (*state.State, *monitor.Report)
 	now   func() time.Time
 
-	mu          sync.Mutex // guards the fields below; held while they are recomputed
+	// mu guards the cached metrics below. It stays locked while they are recomputed.
+	mu          sync.Mutex
 	series      gauges
 	made, stale time.Time
 }
@@ -45,9 +50,11 @@ type fleetMetrics struct {
 func (c *Coordinator) fleetMetrics() *fleetMetrics {
 	return &fleetMetrics{now: c.deps.Now, fetch: func() (*state.State, *monitor.Report) {
 		s := c.replica.State()
-		facts := c.facts(context.Background(), s) // querying the peers takes at most a second
-		// Skip the reasons why jobs wait. Metrics do not include them, and finding them would query
-		// the other coordinators again for each job.
+		// No deadline is needed, because the requests to the other coordinators time out after one
+		// second.
+		facts := c.facts(context.Background(), s)
+		// The metrics do not include the reason why a job is waiting. Skip that lookup, which would
+		// send further requests to the other coordinators for each job.
 		facts.WhyWaits = func(*state.Job) string { return "" }
 		return s, monitor.Assess(facts)
 	}}
@@ -69,7 +76,7 @@ func (m *fleetMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// measure computes all series from a single round of queries to the other coordinators.
+// measure computes the current values of all metrics. It queries the other coordinators only once.
 func (m *fleetMetrics) measure() (g gauges) {
 	s, report := m.fetch()
 	var nodes []*choirv1.NodeStatus
@@ -86,7 +93,7 @@ func (m *fleetMetrics) measure() (g gauges) {
 	return g
 }
 
-// gauges accumulates the series of one scrape.
+// gauges collects the Prometheus gauge values that are returned for one scrape.
 type gauges []prometheus.Metric
 
 func (g *gauges) set(name, help string, value float64, labels prometheus.Labels) {
@@ -152,7 +159,8 @@ func (g *gauges) setModel(s *state.State, model string, groups []*choirv1.Uptake
 		boolToFloat(newest.IsCanary()), prometheus.Labels{"model": model})
 }
 
-// topCounts keeps the maxLabelValues largest counts, and adds up the rest as "other".
+// topCounts limits the number of values of a metric label. It keeps the maxLabelValues entries with
+// the largest counts, and sums the remaining entries under the key "other".
 func topCounts(counts map[string]float64) map[string]float64 {
 	names := slices.Collect(maps.Keys(counts))
 	slices.SortStableFunc(names, func(a, b string) int {

@@ -20,13 +20,17 @@ import (
 )
 
 const (
-	maxReportedModels = 64      // a report that lists this many models may be truncated
-	nodePageBytes     = 3 << 20 // stays below the gRPC message limit of 4 MiB
+	// maxReportedModels is the maximum number of models in a node's status report. If a report
+	// lists this many, the node may have further models that were omitted.
+	maxReportedModels = 64
+	// nodePageBytes is the maximum size of the node list in one response. It keeps the response
+	// below gRPC's message limit of 4 MiB.
+	nodePageBytes = 3 << 20
 )
 
-// nodeStatuses returns the status of the named nodes, including their releases of the given models.
-// It merges the reports that all coordinators have received. The CLI, the console and the metrics
-// all use this view.
+// nodeStatuses returns the status of the named nodes, including which release of each given model
+// they use. A node may report to any coordinator, so the reports from all coordinators are merged.
+// The CLI, the console and the metrics all show this data.
 func (c *Coordinator) nodeStatuses(
 	ctx context.Context, s *state.State, names, models []string,
 ) []*choirv1.NodeStatus {
@@ -118,17 +122,18 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 	return u
 }
 
-// setBlocked records why a node does not install a release, both as text (Reason) and in structured
-// form (Cause). It sets Cause even if the node's report had none, because the text uses the current
-// wording, which reasons.Decode cannot convert back to a code.
+// setBlocked marks a node as unable to install a release. It stores the reason both as text
+// (Reason) and in structured form (Cause). Cause is set even if the node sent only text. Clients
+// could not derive it from Reason, because reasons.Decode does not recognise the current wording of
+// the messages.
 func setBlocked(u *choirv1.Uptake, why *reasons.Reason) {
 	u.State, u.Reason = rollout.Blocked, why.String()
 	_, u.Cause = reasonpb.Encode(why)
 }
 
-// lostRecall detects a recall order that was lost when the federation was restored from a backup.
-// It returns the version of a release that a node reports as recalled, but for which the log has no
-// recall order. It returns 0 if there is none.
+// lostRecall detects a recall order that was lost when the federation was restored from an older
+// backup. In that case a node reports a release as recalled, although the audit log has no such
+// order. lostRecall returns the version of that release, or 0 if there is none.
 func lostRecall(s *state.State, model string, lastReported *choirv1.ModelReport) uint64 {
 	for _, version := range lastReported.GetRecalled() {
 		r, _ := s.Release(model, version)
@@ -139,8 +144,8 @@ func lostRecall(s *state.State, model string, lastReported *choirv1.ModelReport)
 	return 0
 }
 
-// targetRelease returns the release of a model that a node should have. Its Version is 0 if there
-// is none.
+// targetRelease returns the release of a model that a node should have installed. If no release is
+// intended for the node, the result has Version 0.
 func targetRelease(s *state.State, model, node string) state.Release {
 	for _, r := range slices.Backward(s.Releases[model]) {
 		if r.Ends(node) {
@@ -153,9 +158,9 @@ func targetRelease(s *state.State, model, node string) state.Release {
 	return state.Release{}
 }
 
-// modelReport returns the entry for a model in a node's report, or nil if there is none. The known
-// result is false if the entry may be absent only because the report is missing or truncated.
-// Otherwise a nil entry means that the node has no release of the model.
+// modelReport returns what a node has reported about a model. It returns nil and true if the node
+// has no release of the model. It returns nil and false if that is unknown, because the node's
+// report is missing or may have been truncated.
 func modelReport(
 	r *choirv1.NodeReport, model string,
 ) (lastReported *choirv1.ModelReport, known bool) {
@@ -186,8 +191,9 @@ func truncateNodes(reply *choirv1.ListNodesReply, paged bool) {
 	}
 }
 
-// canaryNote returns a note that an idle job's release is a canary and must be promoted. It returns
-// nil if that is not the case.
+// canaryNote returns a reminder for the status of a recurring job that is waiting for its next run.
+// The reminder states that the model's newest release is a canary, which an operator must promote.
+// The result is nil if the job is not idle or there is no such canary.
 func canaryNote(s *state.State, j *state.Job) *reasons.Reason {
 	if j.Shown() != state.JobResting {
 		return nil

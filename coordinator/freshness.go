@@ -18,12 +18,16 @@ import (
 )
 
 const (
-	// time limit for getting the leader's confirmation, including an election, and for catching up
+	// confirmTimeout is the time limit for checking that this coordinator is up to date. It covers
+	// waiting for an election, contacting the leader and applying any missing Raft log entries.
 	confirmTimeout        = 3 * time.Second
 	confirmAttemptTimeout = time.Second // time limit for one request to the leader
-	// interval of the background check for whether this coordinator lags behind
-	confirmInterval      = time.Second
-	staleRecheckInterval = 100 * time.Millisecond // check interval while this coordinator lags behind
+	// confirmInterval is how often this coordinator checks in the background whether it lags behind
+	// the leader.
+	confirmInterval = time.Second
+	// staleRecheckInterval is used instead of confirmInterval after a failed check, so that
+	// recovery is detected quickly.
+	staleRecheckInterval = 100 * time.Millisecond
 )
 
 // errNoLeader means that no leader could confirm that this coordinator's state is up to date. Older
@@ -41,9 +45,14 @@ type freshnessChecker struct {
 	mu       sync.Mutex // guards the fields below
 	checked  bool
 	staleErr error
-	changed  chan struct{} // closed after the first check, and when staleErr is set or cleared
-	first    *state.State  // the first up-to-date state since startup
-	firstSet chan struct{} // closed once first is set
+	// changed is closed and replaced when the first check finishes, and whenever staleErr is set or
+	// cleared.
+	changed chan struct{}
+	// first is the state at the time when this coordinator first caught up with the leader after
+	// startup. It is nil until then.
+	first *state.State
+	// firstSet is closed when this coordinator first catches up with the leader.
+	firstSet chan struct{}
 }
 
 func newFreshnessChecker(
@@ -53,8 +62,9 @@ func newFreshnessChecker(
 		changed: make(chan struct{}), firstSet: make(chan struct{})}
 }
 
-// require rejects a call with code Unavailable if this coordinator's state does not meet the
-// required freshness. The client then tries the next coordinator.
+// require checks that this coordinator's state is recent enough for a call with the given
+// consistency level. If it is not, require returns the gRPC code Unavailable, which makes the
+// client try another coordinator.
 func (u *freshnessChecker) require(ctx context.Context, want freshness) error {
 	var staleErr error
 	switch want {
@@ -78,18 +88,19 @@ func (u *freshnessChecker) require(ctx context.Context, want freshness) error {
 	return nil
 }
 
-// awaitFounding waits for the first entry of the Raft log (the genesis entry), which a new
-// federation commits shortly after its first election. A timeout is ignored, because the handler of
-// the waiting RPC then reports the error.
+// awaitFounding waits until a new federation has committed its initial configuration, which happens
+// shortly after the first election. It returns no error on a timeout, because the RPC handler that
+// runs next reports the problem.
 func (u *freshnessChecker) awaitFounding(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	_, _ = u.replica.Wait(ctx, func(s *state.State) bool { return s.Cluster != "" })
 }
 
-// checkReplayed returns an error if this coordinator may lag behind. After startup it first waits
-// for the initial freshness check. Until that check, the log may be only partly replayed, so the
-// state may lack members and tokens, or show long-finished rounds as open.
+// checkReplayed returns an error if the latest background check found that this coordinator may be
+// out of date. Just after startup, it waits for the first such check. Before that check, the Raft
+// log may be only partly replayed. The state could then lack members and tokens, or show finished
+// rounds as open.
 func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
 	freshnessChanged, _ := u.status()
 	if !u.hasChecked() {
@@ -102,8 +113,9 @@ func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
 	return u.ready()
 }
 
-// confirm returns nil once this coordinator has applied every entry that was committed before the
-// call. If the coordinator is already known to lag behind, confirm returns that error immediately.
+// confirm waits until this coordinator has applied every Raft log entry that was committed before
+// the call. If the latest background check failed, confirm returns that check's error without
+// waiting.
 func (u *freshnessChecker) confirm(ctx context.Context) error {
 	if _, staleErr := u.status(); staleErr != nil {
 		return staleErr
@@ -113,7 +125,8 @@ func (u *freshnessChecker) confirm(ctx context.Context) error {
 	return u.catchUp(ctx)
 }
 
-// await is like confirm, but waits up to cluster.CommitTimeout for an election.
+// await is like the confirm method. If there is no leader, it also waits up to
+// cluster.CommitTimeout for an election.
 func (u *freshnessChecker) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
@@ -142,7 +155,9 @@ func (u *freshnessChecker) catchUp(ctx context.Context) error {
 		u.replica.State().Index, index))
 }
 
-// withDiskError adds the likely cause to staleErr, if the last write to the log failed.
+// withDiskError adds a likely cause to staleErr, an error that reports that this coordinator is out
+// of date. If the last write to the Raft log failed, it appends that disk error. Otherwise it
+// returns staleErr unchanged.
 func (u *freshnessChecker) withDiskError(staleErr error) error {
 	if why := u.replica.LastWriteError(); why != nil {
 		return fmt.Errorf("%w: cannot write to disk: %w", staleErr, why)
@@ -187,9 +202,9 @@ func (u *freshnessChecker) requestCommitIndex(ctx context.Context) (uint64, erro
 	return reply.Index, nil
 }
 
-// run periodically checks whether this coordinator lags behind. If it does, nodes and other clients
-// that are waiting here for changes are redirected to other coordinators. The check costs one
-// message per second, regardless of the number of waiting clients.
+// run periodically checks whether this coordinator lags behind the leader. While it lags, clients
+// that are waiting for state changes, such as polling nodes, are redirected to other coordinators.
+// The check costs one message per second, regardless of the number of clients.
 func (u *freshnessChecker) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		within, cancel := context.WithTimeout(ctx, confirmTimeout)
@@ -220,15 +235,17 @@ func (u *freshnessChecker) run(ctx context.Context) {
 	}
 }
 
-// firstFreshState returns the first up-to-date state since startup, or nil if there has been none.
-// Events that this state already contains are history, and should not be reported as new.
+// firstFreshState returns the state at the time when this coordinator first caught up with the
+// leader after startup. It returns nil before then. Callers use this state to distinguish new
+// events from old events that were replayed from the Raft log.
 func (u *freshnessChecker) firstFreshState() *state.State {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.first
 }
 
-// markFresh records an up-to-date state, if it is the first one since startup.
+// markFresh is called when this coordinator has caught up with the leader. The first call saves the
+// state for firstFreshState, and later calls do nothing.
 func (u *freshnessChecker) markFresh(now *state.State) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -246,16 +263,16 @@ func (u *freshnessChecker) status() (freshnessChanged <-chan struct{}, staleErr 
 	return u.changed, u.staleErr
 }
 
-// hasChecked reports whether the first check since startup has finished. Until then, the log may
-// still be replaying.
+// hasChecked reports whether this coordinator has checked at least once since startup whether it is
+// up to date. Before that check, the Raft log may be only partly replayed.
 func (u *freshnessChecker) hasChecked() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.checked
 }
 
-// ready returns the result of the latest check, or an error if the first check has not finished
-// yet.
+// ready returns nil if the latest background check found this coordinator up to date. It returns an
+// error if that check failed or no check has finished yet.
 func (u *freshnessChecker) ready() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -265,7 +282,8 @@ func (u *freshnessChecker) ready() error {
 	return u.staleErr
 }
 
-// setStale records staleErr and returns its previous value.
+// setStale records the result of a background check, and returns the previous result. A nil
+// staleErr means that this coordinator is up to date.
 func (u *freshnessChecker) setStale(staleErr error) (was error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -14,20 +14,23 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Raft keeps a leader for as long as the leader can reach its followers. However, followers must
-// also be able to call the leader, to confirm reads and to commit batches. A leader therefore
-// transfers leadership if two conditions hold: it receives no calls from a majority of the
-// coordinators, and those coordinators report that their calls fail.
+// A firewall can block connections to the leader while the leader's outgoing connections still
+// work. Raft does not replace such a leader, but followers must be able to call it to confirm reads
+// and to commit batches. The leader therefore transfers leadership itself if a majority of the
+// coordinators have stopped calling it and report that their calls fail.
 //
-// A leader that is merely slow is not affected, because calls still arrive. A single broken
-// connection does not trigger a transfer either, because the affected followers are not a majority.
+// A slow leader does not trigger a transfer, because calls still arrive. Nor does a single broken
+// connection, because it does not affect a majority.
 const (
-	// A follower counts as silent after maxMissedChecks checks without a call from it. The limit
-	// allows for a reconnecting follower, which waits up to 4.4 s between two handshakes. The
-	// leader counts checks rather than elapsed time, so that it does not mistake a pause of its own
-	// process for a network failure.
-	maxMissedChecks  = 5
-	handoverCooldown = time.Minute // minimum time between two handovers by one coordinator
+	// The leader periodically checks whether each follower has called it. After maxMissedChecks
+	// checks without a call, it suspects that the follower cannot reach it. The limit gives a
+	// follower time to reconnect, as attempts can be up to 4.4 s apart. Counting checks instead of
+	// elapsed time ensures that a pause of the leader's own process is not mistaken for a network
+	// failure.
+	maxMissedChecks = 5
+	// handoverCooldown is the minimum time between two leadership transfers by the same
+	// coordinator.
+	handoverCooldown = time.Minute
 )
 
 // handover transfers leadership away from a coordinator that the other coordinators cannot call.
@@ -42,8 +45,10 @@ type handover struct {
 // followerCalls tracks which followers can reach this leader. Each follower calls at least every
 // few seconds.
 type followerCalls struct {
-	mu     sync.Mutex     // guards missed
-	missed map[string]int // number of checks since each follower's last call
+	mu sync.Mutex // guards missed
+	// missed counts, for each follower, how many periodic checks have passed since it last called
+	// the leader.
+	missed map[string]int
 }
 
 func (f *followerCalls) arrived(name string) {
@@ -52,8 +57,9 @@ func (f *followerCalls) arrived(name string) {
 	delete(f.missed, name)
 }
 
-// check increments each follower's count of missed checks, and returns the followers that now count
-// as silent. It drops the counters of coordinators that are not in the given list.
+// check is called periodically on the leader. It returns the followers that have not called the
+// leader for more than maxMissedChecks checks. It discards the counters of coordinators that are
+// not in the followers argument.
 func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coordinator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -87,8 +93,8 @@ func (h *handover) run(ctx context.Context) {
 	}
 }
 
-// cutOffMajority returns the followers that cannot call this leader, if there are enough of them to
-// elect a new leader on their own. Otherwise it returns nil.
+// cutOffMajority returns the followers that cannot call this leader. It returns nil unless these
+// followers form a majority of the cluster and could therefore elect a new leader.
 func (h *handover) cutOffMajority(ctx context.Context) (cutOff []state.Coordinator) {
 	followers := h.followers()
 	majority := (len(followers)+1)/2 + 1

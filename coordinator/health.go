@@ -75,10 +75,12 @@ func (c *Coordinator) ready() error {
 	return c.blobKeeper.checkComplete()
 }
 
-// healthProblem returns why this coordinator is not ready. If it is ready, healthProblem returns a
-// summary of past disk damage, or nil if there was none.
+// healthProblem returns the reason why this coordinator is not ready to serve. For a coordinator
+// that is ready, it returns a summary of any disk damage found earlier. It returns nil if there is
+// nothing to report.
 func (c *Coordinator) healthProblem() *reasons.Reason {
-	// Check the disk first, because full disks also prevent coordinators from electing a leader.
+	// Check for disk errors first. Full disks can prevent the election of a leader, so the
+	// readiness check below would report the symptom instead of the cause.
 	if err := cmp.Or(c.replica.LastWriteError(), c.blobs.CheckWritable()); err != nil {
 		return reasons.New(reasons.NotReady,
 			fmt.Sprintf("cannot write to disk: %v; free up space in %s", err, c.cfg.Dir))

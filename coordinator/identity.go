@@ -33,8 +33,10 @@ var ErrNoIdentity = errors.New("the directory has no coordinator identity")
 const (
 	identityFile = "identity" // this coordinator's keys and certificates
 	joiningFile  = "joining"  // the keys of a coordinator that is waiting for approval
-	removedFile  = "removed"  // marker that replaces the identity file after a removal
-	joinRetry    = 2 * time.Second
+	// removedFile marks the directory of a coordinator that was removed from the cluster. It
+	// replaces the identity file.
+	removedFile = "removed"
+	joinRetry   = 2 * time.Second
 )
 
 // identity holds a coordinator's name, keys and certificates. It is stored in one file with mode
@@ -46,13 +48,17 @@ type identity struct {
 	Root       []byte // DER-encoded root certificate
 	Key        []byte // Ed25519 seed of the identity key
 	Chain      [][]byte
-	IssuerKey  []byte // Ed25519 seed of the issuing key
+	IssuerKey  []byte // IssuerKey is the Ed25519 seed of the key that signs node certificates.
 	IssuerCert []byte
-	Voters     []cluster.Voter // the voters at the time of bootstrap or joining
-	// true if this coordinator bootstrapped the Raft log, false if it joined an existing cluster
+	// Voters lists the coordinators that were in the cluster when this coordinator created or
+	// joined it.
+	Voters []cluster.Voter
+	// Founder is true if this coordinator created the federation, and false if it joined an
+	// existing one.
 	Founder bool
 
-	// roster version that introduced the certificates; 0 if they were never replaced
+	// Since is the roster version at which these certificates replaced the previous ones. It is 0
+	// for the coordinator's original certificates.
 	Since    uint64   `json:",omitempty"`
 	Officers [][]byte `json:",omitempty"` // SHA-256 digests of the initial officers' keys
 }
@@ -68,9 +74,10 @@ func wasRemoved(dir string) bool {
 	return err == nil
 }
 
-// destroyKeys overwrites the signing, issuing and epoch keys of a removed coordinator, because
-// offline nodes still trust those keys. It writes the removal marker first, so that the next start
-// finishes the work after a crash.
+// destroyKeys overwrites the signing, issuing and epoch keys of a coordinator that was removed from
+// the cluster. The keys must not leak, because nodes that have been offline since the removal still
+// trust them. A marker file is written first, so that after a crash the next start destroys any
+// remaining keys.
 func destroyKeys(dir string) error {
 	marked := seal.WriteFile(filepath.Join(dir, removedFile), []byte(ErrRemoved.Error()+"\n"))
 	epochs, err := fs.Glob(os.DirFS(dir), "keys/epoch*.key")
@@ -126,8 +133,9 @@ func dialDirect(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// openUnusedDir opens and locks a directory that must not belong to a coordinator yet. It creates
-// an empty Raft log there, so that a missing log file can later be recognised as data loss.
+// openUnusedDir opens and locks the directory for a new coordinator. It fails if the directory
+// already belongs to a coordinator. It also creates an empty Raft log, so that a missing log file
+// at a later start always indicates data loss.
 func openUnusedDir(cfg Config, deps Deps) (box *seal.Box, unlock func(), err error) {
 	if err := osfile.MkdirAll(cfg.Dir); err != nil {
 		return nil, nil, err

@@ -11,8 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// inlineModelTimeout is how long a task may be delayed to load its inline model, which may have to
-// be fetched from a peer.
+// inlineModelTimeout limits how long a poll response waits for the model that is sent along with a
+// task. Loading the model can be slow if it must be fetched from another coordinator.
 const inlineModelTimeout = 250 * time.Millisecond
 
 // inlineModel returns the model data to include in a poll response, which saves the node a GetBlob
@@ -45,8 +45,9 @@ func (c nodesService) inlineModel(
 	return e
 }
 
-// blobsToReach returns the blobs that a node needs to obtain a task's model: the differences from a
-// model that the node already has, or else the whole model. The size is 0 if it is unknown.
+// blobsToReach returns the blobs from which a node can build a task's model, and their total size
+// (0 if unknown). If possible, the blobs are deltas from a model that the node already has, and
+// base is that model's id. Otherwise the only blob is the whole model.
 func (c nodesService) blobsToReach(
 	s *state.State, t *choirv1.Task, held [][]byte,
 ) (base []byte, parts []state.Digest, size uint64) {

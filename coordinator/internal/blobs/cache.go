@@ -3,17 +3,21 @@ package blobs
 import "slices"
 
 const (
-	cacheBytes   = 48 << 20 // maximum total size of the cached blobs
-	cacheBlobs   = 6        // enough for a model or the variants of a release
-	cacheSeenIDs = 64       // maximum number of remembered ids of blobs that were read once
+	cacheBytes = 48 << 20 // maximum total size of the cached blobs
+	// cacheBlobs is the maximum number of cached blobs. It is large enough for all variants of one
+	// release.
+	cacheBlobs = 6
+	// A blob is cached only on its second read. cacheSeenIDs is the maximum number of first reads
+	// that the cache keeps track of.
+	cacheSeenIDs = 64
 )
 
-// blobCache is an LRU cache of blobs that were requested more than once. A model that a whole
-// cohort fetches is cached, but a batch that is merged once is not. The zero value is an empty
-// cache. It is not safe for concurrent use.
+// blobCache is an LRU cache that stores a blob only on its second read. This keeps models, which
+// many nodes download, and skips batches of updates, which are read only once. The zero value is an
+// empty cache. It is not safe for concurrent use.
 type blobCache struct {
 	seen [][32]byte   // ids of blobs that were read once, oldest first
-	kept []cachedBlob // least recently used first
+	kept []cachedBlob // kept holds the cached blobs, least recently used first.
 }
 
 type cachedBlob struct {

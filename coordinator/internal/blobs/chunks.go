@@ -56,7 +56,8 @@ func sendAll(id []byte, r *Reader, send func(*choirv1.BlobChunk) error) error {
 	return newChunker(&choirv1.BlobChunk{Id: id}, rpc.ChunkBytes, copyingSender(send)).copy(r)
 }
 
-// copyingSender wraps send so that it receives a copy of each chunk's data, which it may retain.
+// copyingSender returns a wrapper that copies each chunk's data before passing the chunk to send.
+// The send function can then keep the data even if the caller reuses its buffer.
 func copyingSender(send func(*choirv1.BlobChunk) error) func(*choirv1.BlobChunk) error {
 	return func(m *choirv1.BlobChunk) error {
 		m.Data = slices.Clone(m.Data)
@@ -86,8 +87,8 @@ const (
 	chunkTime = 20 * time.Millisecond
 )
 
-// nextSize returns the size of the next chunk. Chunks grow on a fast connection, where the
-// per-message overhead dominates.
+// nextSize returns the size of the next chunk. It uses larger chunks on a fast connection, to
+// reduce the overhead per message.
 func (c *chunker) nextSize() int {
 	if c.sent < rateSampleBytes {
 		return c.size
@@ -110,8 +111,8 @@ func (c *chunker) write(b []byte) error {
 	}
 }
 
-// copy sends the contents of r, starting at the first chunk's offset. The data of a chunk is valid
-// only until send returns.
+// copy sends the contents of r in chunks, starting at the offset in c.next. It reuses one buffer,
+// so the send callback must not keep a chunk's data after it returns.
 func (c *chunker) copy(r *Reader) error {
 	if c.next.Total = uint64(r.Size()); c.next.Offset > c.next.Total {
 		return ErrOffset
@@ -129,8 +130,8 @@ func (c *chunker) copy(r *Reader) error {
 	}
 }
 
-// Receive reads a blob stream to its end. It does not trust the announced size: beyond a first
-// allocation, memory grows only with received data.
+// Receive reads a streamed blob into memory. The sender might announce a false size, so Receive
+// allocates at most 64 MiB in advance and grows the buffer only as data arrives.
 func Receive(recv func() (*choirv1.BlobChunk, error)) (body, id []byte, err error) {
 	first, err := recv()
 	if err != nil {

@@ -20,13 +20,16 @@ type diskSpace struct {
 // probeInterval is the minimum time between test writes while blob writes are failing.
 const probeInterval = time.Second
 
-// record stores the result of writing a blob of the given size. After a failure, only a successful
-// write of at least the same size clears the error.
+// record stores the result of writing a blob of the given size. A small write can succeed on a
+// nearly full disk, so an earlier error is cleared only by a successful write that is at least as
+// large as the failed one.
 func (r *diskSpace) record(err error, bytes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case errors.Is(err, disk.ErrKilled): // nothing was written
+	// The coordinator was killed and the write was never attempted, so the error reveals nothing
+	// about the disk.
+	case errors.Is(err, disk.ErrKilled):
 	case err != nil:
 		r.err, r.bytes = err, max(r.bytes, bytes)
 	case bytes >= r.bytes:
@@ -34,7 +37,8 @@ func (r *diskSpace) record(err error, bytes int) {
 	}
 }
 
-// due returns the size of the next test write and whether that write should be made now.
+// due reports whether it is time for a test write, which checks whether the disk has recovered from
+// a failed write. It also returns the number of bytes to write.
 func (r *diskSpace) due(now time.Time) (bytes int, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,9 +55,9 @@ func (r *diskSpace) lastError() error {
 }
 
 // CheckWritable returns the error that prevents blobs from being written to disk, or nil if the
-// disk is writable. After a failed write it makes test writes of the same size to detect recovery.
-// It cannot wait for a real write, because a coordinator with a failing disk loses its work to the
-// other coordinators and may never write again.
+// disk is writable. After a failed write, it makes test writes of the same size to detect recovery.
+// Test writes are needed because other coordinators take over the work of one whose disk is
+// failing, so no real write may ever follow.
 func (s *Store) CheckWritable() error {
 	if bytes, due := s.space.due(time.Now()); due {
 		s.space.record(s.probe(bytes), bytes)

@@ -12,8 +12,9 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// Inspect verifies a blob on the local disk. It returns the size of the blob's file and any error
-// found. A missing blob is not an error, because the repair process detects missing blobs.
+// Inspect verifies a blob on the local disk. It returns the size of the blob's file, and an error
+// if the file is damaged or unreadable. It returns no error for a missing blob, because a separate
+// background task finds and fetches missing blobs.
 func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 	info, err := os.Stat(s.Path(id))
 	if err == nil {
@@ -23,7 +24,9 @@ func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, nil
-	case err != nil && !errors.Is(err, ErrMissing): // the file cannot be read
+	// The file exists but cannot be read. Corrupt content gives ErrMissing instead, and verify has
+	// already reported that case.
+	case err != nil && !errors.Is(err, ErrMissing):
 		s.Log.Warn("blob on disk cannot be read; it will be fetched from a peer", "error", err)
 		s.reportDamage(id)
 	}
@@ -40,7 +43,7 @@ func (s *Store) reportDamage(id [32]byte) {
 func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	return filepath.WalkDir(s.Dir, func(path string, d fs.DirEntry, err error) error {
 		if os.IsNotExist(err) {
-			return nil // removed concurrently, or not created yet
+			return nil // The file or directory was just deleted, or no blob has been stored yet.
 		}
 		if err != nil || d.IsDir() {
 			return err
@@ -49,7 +52,7 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 		name := filepath.Base(filepath.Dir(path)) + d.Name()
 		if n, err := hex.Decode(id[:], []byte(name[:min(len(name), 2*len(id))])); err != nil ||
 			n != len(id) || len(name) != 2*len(id) {
-			return nil // a temporary file, not a blob
+			return nil // The name is not a blob id, so this is a temporary file. Skip it.
 		}
 		info, err := d.Info()
 		if os.IsNotExist(err) {
@@ -62,8 +65,9 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	})
 }
 
-// StoredWithin reports whether a blob was last stored less than the given duration ago. Storing a
-// blob again counts, even if that leaves its existing file unchanged. It uses the monotonic clock.
+// StoredWithin reports whether a blob was stored within the given duration, measured with the
+// monotonic clock. Storing an existing blob again resets this time, even though its file is not
+// rewritten.
 func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,8 +75,8 @@ func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	return ok && time.Since(at) < within
 }
 
-// ForgetOlder discards the timestamps that StoredWithin uses, if they are at least as old as the
-// given duration.
+// ForgetOlder frees the in-memory records of when blobs were stored (see StoredWithin). It removes
+// only records that are at least as old as the given duration.
 func (s *Store) ForgetOlder(than time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

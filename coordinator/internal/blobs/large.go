@@ -20,8 +20,9 @@ func (s *Store) PutStream(
 	return s.receive(id, first, recv)
 }
 
-// Replicate copies a blob from any coordinator that has it to a majority of the coordinators,
-// including this one. It returns ErrMissing if no coordinator has the blob.
+// Replicate ensures that a blob is stored on a majority of the coordinators, including this one. It
+// first fetches the blob from a peer if necessary. It returns ErrMissing if no reachable
+// coordinator has the blob.
 func (s *Store) Replicate(ctx context.Context, id [32]byte) error {
 	s.touch(id)
 	if err := s.Repair(ctx, id); err != nil {
@@ -32,8 +33,9 @@ func (s *Store) Replicate(ctx context.Context, id [32]byte) error {
 	return err
 }
 
-// touch marks a blob as recently stored, so that it is not deleted while a Raft command may be
-// about to refer to it. See StoredWithin.
+// touch records that a blob was just stored; see StoredWithin. A blob is stored before the Raft
+// command that refers to it is committed. The record prevents garbage collection from deleting the
+// blob in the meantime.
 func (s *Store) touch(id [32]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

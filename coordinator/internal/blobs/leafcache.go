@@ -9,7 +9,9 @@ import (
 )
 
 const (
-	leafCacheSize   = 16  // maximum number of cached leaves, shared by all readers
+	// leafCacheSize is the maximum number of leaves (1 MiB blocks of blobs) in the cache that all
+	// readers share.
+	leafCacheSize   = 16
 	lengthCacheSize = 256 // maximum number of cached blob lengths
 )
 
@@ -29,9 +31,10 @@ type leafKey struct {
 type leafSlot struct {
 	wanted leafKey
 
-	mu   sync.Mutex // guards the fields below
-	key  leafKey
-	leaf []byte // part of buf; nil if the slot is empty
+	mu  sync.Mutex // guards the fields below
+	key leafKey
+	// leaf is the decrypted block, which is a subslice of buf. It is nil if the slot is empty.
+	leaf []byte
 	buf  []byte
 }
 
@@ -46,8 +49,8 @@ func (c *leafCache) read(f leafFile, b []byte, at int64) (n int, err error) {
 	return n, err
 }
 
-// slot returns the slot that holds the given leaf. If there is none, it assigns a new slot or the
-// least recently used one.
+// slot returns the cache slot for the given leaf (a block of a blob). If the leaf is not cached,
+// slot allocates a new slot, or reuses the least recently used one when the cache is full.
 func (c *leafCache) slot(key leafKey) *leafSlot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,9 +85,9 @@ func (c *leafCache) drop() {
 	c.slots = nil
 }
 
-// lengthCache records the lengths of recently written or verified blobs. Each leaf is authenticated
-// on its own, so a file that was cut off at a leaf boundary can be detected only by its length. The
-// zero value is an empty cache.
+// lengthCache records the correct lengths of recently written or verified blobs, in order to detect
+// truncated files. Decryption does not detect a file that was cut off between two leaves (blocks),
+// because each leaf is authenticated separately. The zero value is an empty cache.
 type lengthCache struct {
 	mu    sync.Mutex // guards known
 	known map[[32]byte]int64

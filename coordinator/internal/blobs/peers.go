@@ -50,7 +50,8 @@ func (s *Store) copyAny(ctx context.Context, id [32]byte) error {
 	})
 }
 
-// receive writes a stream to a temporary file, and commits the file if its content matches id.
+// receive writes a streamed blob to a temporary file. If the content matches id, it moves the file
+// to the blob's final path.
 func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) error {
 	d := &blobWriter{store: s, file: &sealedFile{store: s, id: id},
 		size: int(min(first.Total, MaxBytes))}
@@ -101,21 +102,26 @@ func fetch(ctx context.Context, p Peer, id [32]byte, take func(blobStream) error
 	}
 	return take(func() (*choirv1.BlobChunk, error) {
 		stalled.Reset(stallTimeout)
-		defer stalled.Stop() // time spent writing to the local disk is not a stall
+		// Stop the timeout until the next chunk is requested, so that a slow write to the local
+		// disk is not mistaken for an unresponsive peer.
+		defer stalled.Stop()
 		return stream.Recv()
 	})
 }
 
-// PutQuorum stores a blob on a majority of the Raft voters, including this one. It returns the
-// blob's id and the names of the voters that hold it. The remaining voters receive the blob in the
-// background unless they are lagging. The caller must not modify body afterwards.
+// PutQuorum stores a blob on a majority of the coordinators, including this one. It returns the
+// blob's id and the names of those coordinators. Sends to the remaining coordinators continue in
+// the background, but a coordinator that is still busy receiving earlier blobs is skipped. The
+// caller must not modify body afterwards.
 func (s *Store) PutQuorum(
 	ctx context.Context, body []byte,
 ) (_ [32]byte, holders []string, err error) {
 	// The id variable must not be a named result. A return statement would write to it while the
 	// background goroutines that send to slow peers are still reading it.
 	id := blob.ID(body)
-	if len(body) > cacheBytes { // send from disk, so that slow peers do not keep body in memory
+	// Write a large blob to disk first and send it from there. Otherwise body would stay in memory
+	// until the slowest peer has received it.
+	if len(body) > cacheBytes {
 		if err := s.PutWithID(id, body); err != nil {
 			return id, nil, &LocalDiskError{err}
 		}
@@ -134,8 +140,8 @@ func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string,
 		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
 }
 
-// writeQuorum stores a blob locally with the keep callback, and sends it to each peer with the send
-// callback. It waits until a majority of the voters hold the blob.
+// writeQuorum stores a blob locally by calling keep, and sends it to each peer by calling send. It
+// waits until a majority of the coordinators have stored the blob.
 func (s *Store) writeQuorum(
 	ctx context.Context, id [32]byte, keep func() error, send func(context.Context, Peer) error,
 ) (_ [32]byte, holders []string, err error) {
@@ -156,7 +162,9 @@ func (s *Store) writeQuorum(
 	if err := keep(); err != nil {
 		return id, nil, &LocalDiskError{err}
 	}
-	holders = []string{s.Self} // state.Apply requires this coordinator to hold the blob
+	// Always list this coordinator among those that store the blob. state.Apply rejects a batch of
+	// updates unless the coordinator that summed it has a copy.
+	holders = []string{s.Self}
 	var reasons []error
 	for range peers {
 		if len(holders) >= majority {
@@ -187,9 +195,9 @@ type LocalDiskError struct{ error }
 
 func (e *LocalDiskError) Unwrap() error { return e.error }
 
-// offer sends a blob to a peer, subject to the limit of maxSendsPerPeer concurrent sends. If the
-// caller context is done before the send can start, offer gives up. A send that has started
-// continues in the background.
+// offer sends a blob to a peer. If maxSendsPerPeer sends to that peer are already in progress, it
+// waits for one to finish. Cancelling the context named caller aborts this wait, but does not abort
+// a send that has already started.
 func (s *Store) offer(
 	background, caller context.Context, p Peer, send func(context.Context, Peer) error,
 ) error {

@@ -14,14 +14,15 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// sealedLeafBytes is the size on disk of a full leaf, including the encryption overhead.
+// sealedLeafBytes is the size on disk of one full leaf (block) of a blob, including the encryption
+// overhead.
 const sealedLeafBytes = blob.LeafBytes + seal.Overhead
 
 // A Reader reads a blob without holding it in memory. It returns only verified bytes. It is not
 // safe for concurrent use.
 type Reader struct {
 	*io.SectionReader
-	file *repairingFile // nil for a blob in memory
+	file *repairingFile // file is the blob's open file. It is nil if the blob is read from memory.
 }
 
 // Close releases the blob's file.
@@ -43,7 +44,9 @@ func (s *Store) Open(ctx context.Context, id [32]byte) (*Reader, error) {
 		return readerOf(body), nil
 	}
 	f, err := s.openOrFetch(ctx, id)
-	if own := (*LocalDiskError)(nil); errors.As(err, &own) { // the disk write failed, so use memory
+	// The blob could not be saved to the local disk, so fetch it into memory and read it from
+	// there.
+	if own := (*LocalDiskError)(nil); errors.As(err, &own) {
 		body, err := s.Get(ctx, id)
 		if err != nil {
 			return nil, err
@@ -80,8 +83,9 @@ func (s *Store) openLocal(id [32]byte) (*Reader, error) {
 	return f.reader(func() (leafFile, error) { return leafFile{}, ErrMissing }), nil
 }
 
-// openVerified opens a blob and makes sure that its file has the correct length. The content of
-// each leaf is authenticated later, when the leaf is decrypted.
+// openVerified opens a blob's file and makes sure that it has not been truncated. If the correct
+// length is not cached, it verifies the whole file. Other damage is detected later, when each leaf
+// (block) is decrypted.
 func (s *Store) openVerified(id [32]byte) (leafFile, error) {
 	f, err := s.openFile(id)
 	if err != nil || s.lengths.has(id, f.size) {
@@ -148,25 +152,26 @@ func (s *Store) openFile(id [32]byte) (leafFile, error) {
 	return file, nil
 }
 
-func (f leafFile) close() { _ = f.f.Close() } // the file is read-only
+func (f leafFile) close() { _ = f.f.Close() }
 
-// count returns the number of leaves.
+// count returns the number of leaves (fixed-size blocks) in the blob.
 func (f leafFile) count() int { return int((f.size + blob.LeafBytes - 1) / blob.LeafBytes) }
 
-// leaf reads the i-th leaf into buf and decrypts it in place. The buffer must be large enough for
-// the encrypted leaf.
+// leaf reads the blob's i-th leaf (block) into buf and decrypts it in place. The buffer must be
+// large enough for the encrypted leaf.
 func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
 	buf = buf[:min(f.size-int64(i)*blob.LeafBytes, blob.LeafBytes)+seal.Overhead]
 	if _, err := f.f.ReadAt(buf, int64(i)*sealedLeafBytes); errors.Is(err, io.EOF) {
-		return nil, seal.ErrSealed // the file was truncated after it was opened
+		// The file was truncated after it was opened. Return the same error as for corrupt content.
+		return nil, seal.ErrSealed
 	} else if err != nil {
 		return nil, fmt.Errorf("read blob %x: %w", f.id, err)
 	}
 	return f.store.Box.OpenInPlace(leafAssociatedData(f.id, i), buf)
 }
 
-// verify calls the use callback for each leaf and checks that the content matches the blob's id.
-// The callback must not retain the leaf.
+// verify reads the whole blob and checks that its content matches its id. It passes each decrypted
+// leaf (block) to the use callback, which must not retain the slice.
 func (f leafFile) verify(use func(leaf []byte)) error {
 	var leaves blob.Leaves
 	buf := make([]byte, min(f.size+seal.Overhead, sealedLeafBytes))
@@ -193,21 +198,26 @@ func (f leafFile) reader(again func() (leafFile, error)) *Reader {
 	return &Reader{io.NewSectionReader(file, 0, f.size), file}
 }
 
-// repairingFile reads a blob through the store's leaf cache. If the file turns out to be damaged,
-// it opens a fresh copy.
+// repairingFile reads a blob's file through the store's block cache. If a read fails because the
+// file is damaged, it calls the function in its again field to obtain an intact copy, and retries
+// the read.
 type repairingFile struct {
 	leafFile
 	again func() (leafFile, error)
 }
 
-// ReadAt implements io.ReaderAt within the blob's length.
+// ReadAt implements io.ReaderAt. The caller must not read past the end of the blob.
 func (r *repairingFile) ReadAt(b []byte, at int64) (n int, err error) {
 	if n, err = r.store.leaves.read(r.leafFile, b, at); err == nil {
 		return n, nil
 	}
-	r.store.lengths.forget(r.id) // forces the next open to verify the whole file
+	// The read failed, so discard the blob's cached length. This makes the next open verify the
+	// whole file.
+	r.store.lengths.forget(r.id)
 	if errors.Is(err, seal.ErrSealed) {
-		_ = r.store.verify(r.id) // removes the file, unless another reader has replaced it
+		// Call verify to delete the damaged file. If another reader has already replaced the file
+		// with an intact copy, verify keeps that copy.
+		_ = r.store.verify(r.id)
 	}
 	fresh, err := r.again()
 	if err != nil {

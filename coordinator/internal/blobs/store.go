@@ -25,28 +25,33 @@ import (
 )
 
 const (
-	MaxBytes     = 1 << 30          // maximum size of a blob
-	blobTimeout  = 30 * time.Second // timeout for sending a blob to a peer, plus 1 s per MiB
-	stallTimeout = 3 * time.Second  // a fetch fails if the peer sends nothing for this long
-	// maxSendsPerPeer limits the number of concurrent sends to one peer. A slow peer fetches any
-	// skipped blobs when it needs them.
+	MaxBytes = 1 << 30 // maximum size of a blob
+	// blobTimeout is the base timeout for sending a blob to a peer. One second is added for each
+	// MiB of the blob.
+	blobTimeout  = 30 * time.Second
+	stallTimeout = 3 * time.Second // a fetch fails if the peer sends nothing for this long
+	// maxSendsPerPeer limits the number of blobs that are sent to one peer concurrently. A slow
+	// peer may miss some blobs because of this limit, and then fetches them itself later.
 	maxSendsPerPeer = 4
 )
 
 // ErrMissing is returned when no reachable coordinator has the requested blob.
 var ErrMissing = errors.New("no reachable coordinator has the blob")
 
-// Store is a content-addressed blob store. Each blob is synced to disk on a quorum of Raft voters
-// before a log entry refers to it. On disk, a blob is split into fixed-size leaves. Each leaf is
-// encrypted with the coordinator's data key and bound to the blob's id and the leaf's position.
+// Store is a content-addressed blob store. Each blob is synced to disk on a majority of the
+// coordinators before a Raft log entry refers to it. On disk, a blob is split into fixed-size
+// blocks called leaves, which are encrypted separately with the coordinator's data key. The
+// encryption also authenticates the blob's id and the leaf's position, so leaves cannot be swapped.
 type Store struct {
 	*disk.Gate
 	Dir   string
-	Self  string // this voter's name
+	Self  string // this coordinator's name
 	Box   *seal.Box
 	Log   *slog.Logger
-	Peers func() []Peer                   // returns the other voters
-	Spawn func(func(ctx context.Context)) // starts background work that outlives the call
+	Peers func() []Peer // returns the other coordinators
+	// Spawn runs a function in the background. It is used for sends to slow peers, which continue
+	// after PutQuorum has returned.
+	Spawn func(func(ctx context.Context))
 	swept sync.Once
 
 	PutFailed func(error)       // called when storing a peer's blob fails; may be nil
@@ -56,14 +61,17 @@ type Store struct {
 	lengths lengthCache
 	leaves  leafCache
 
-	mu          sync.Mutex                 // guards the fields below
-	slotsByPeer map[string]chan struct{}   // semaphores that limit concurrent sends
-	reading     map[[32]byte]chan struct{} // per-blob locks, closed on release; see Acquire
-	cache       blobCache
-	storedAt    map[[32]byte]time.Time // when each recent blob was last stored
+	mu sync.Mutex // guards the fields below
+	// slotsByPeer holds one semaphore per peer, which limits the concurrent sends to that peer.
+	slotsByPeer map[string]chan struct{}
+	// reading has a channel for each blob that Acquire has locked. The channel is closed when the
+	// lock is released.
+	reading  map[[32]byte]chan struct{}
+	cache    blobCache
+	storedAt map[[32]byte]time.Time // when each recent blob was last stored
 }
 
-// Peer is another voter that stores blobs.
+// Peer is another coordinator to which blobs are replicated.
 type Peer struct {
 	Name   string
 	Client func() (choirv1.PeersClient, error)
@@ -92,8 +100,9 @@ func (s *Store) Size(id [32]byte) int64 {
 	return info.Size()
 }
 
-// Put stores a blob durably on the local disk and returns its id. If a copy already exists, Put
-// verifies it, because that copy will count towards the quorum.
+// Put stores a blob durably on the local disk and returns its id. If the file already exists, Put
+// verifies it and replaces it if it is damaged. This matters because the caller relies on the file
+// as one of the blob's replicas.
 func (s *Store) Put(body []byte) ([32]byte, error) {
 	id := blob.ID(body)
 	return id, s.PutWithID(id, body)
@@ -123,7 +132,8 @@ func (s *Store) PutWithID(id [32]byte, body []byte) error {
 
 // removeTempFiles removes temporary files left behind by a crash.
 func (s *Store) removeTempFiles() {
-	left, _ := filepath.Glob(filepath.Join(s.Dir, ".new-*")) // the pattern is well formed
+	// Glob fails only on a malformed pattern, so its error can be ignored.
+	left, _ := filepath.Glob(filepath.Join(s.Dir, ".new-*"))
 	for _, path := range left {
 		if err := os.Remove(path); err != nil {
 			s.Log.Warn("could not remove a partially written blob", "error", err)
@@ -131,7 +141,8 @@ func (s *Store) removeTempFiles() {
 	}
 }
 
-// makeDirs creates directories, each inside the previous one, and syncs the parent of each new one.
+// makeDirs creates the given directories in order, so parents must be listed first. After creating
+// a directory, it syncs the parent so that the new directory survives a power failure.
 func makeDirs(dirs ...string) error {
 	for _, dir := range dirs {
 		err := os.Mkdir(dir, 0o700)

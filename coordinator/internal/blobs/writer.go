@@ -51,19 +51,23 @@ func (s *Store) PutQuorumFrom(
 	return s.replicate(ctx, id)
 }
 
-// blobWriter writes a blob incrementally. It buffers a small blob in memory and writes a large blob
-// to disk leaf by leaf.
+// blobWriter writes a blob incrementally. It buffers a small blob in memory, and writes a large
+// blob to disk one leaf (fixed-size block) at a time.
 type blobWriter struct {
 	store   *Store
 	pending []byte // bytes not yet written to the file
 	size    int
-	file    *sealedFile // nil while the blob is small
-	leaves  blob.Leaves // hashes of the leaves written to the file
-	err     error       // first error; nothing is written after it
+	// file is the blob's temporary file. It is nil while the blob is small enough to be buffered in
+	// memory.
+	file *sealedFile
+	// leaves holds the hashes of the blocks written so far, from which the blob's id is computed.
+	leaves blob.Leaves
+	err    error // first error; nothing is written after it
 }
 
-// spill switches from the memory buffer to a temporary file. The blob's id is not known yet, so the
-// leaves are sealed with a random id for now.
+// spill switches from the memory buffer to a temporary file. Encrypting the file requires the
+// blob's id, which is known only once all content has been written. A random placeholder id is used
+// until then, and the file is re-encrypted at the end.
 func (d *blobWriter) spill() {
 	d.file = &sealedFile{store: d.store, provisional: true}
 	rand.Read(d.file.id[:])
@@ -100,7 +104,7 @@ func (d *blobWriter) add(b []byte) {
 	}
 }
 
-// flush writes the pending bytes as a leaf.
+// flush writes the buffered bytes to the file as the blob's next leaf (block).
 func (d *blobWriter) flush() {
 	if len(d.pending) > 0 && d.err == nil {
 		d.leaves.Add(d.pending)
@@ -109,7 +113,8 @@ func (d *blobWriter) flush() {
 	}
 }
 
-// checkWrite records a disk error, if any, which stops further writes.
+// checkWrite handles the result of a disk write. If err is not nil, it records the error, and the
+// blobWriter writes nothing more.
 func (d *blobWriter) checkWrite(err error) {
 	if err != nil {
 		d.store.space.record(err, d.size)
@@ -138,19 +143,23 @@ func tooLargeError(bytes int) error {
 	return fmt.Errorf("cannot store a blob of %d bytes; the maximum is %d", bytes, MaxBytes)
 }
 
-// sealedFile is the encrypted temporary file of a blob. Each write passes through the store's
-// disk.Gate on its own. The gate is not held between writes, so the caller may wait for the
-// network.
+// sealedFile is the encrypted temporary file of a blob that is being written. It takes the store's
+// disk.Gate lock separately for each write. The caller can therefore wait for the network between
+// writes without blocking Gate.Kill.
 type sealedFile struct {
 	store *Store
-	id    [32]byte // the id that the sealed leaves are bound to
-	f     *os.File // nil before the first write
-	size  int64    // plaintext bytes written so far
+	// id is the blob id that is used as associated data when the file's blocks are encrypted.
+	id   [32]byte
+	f    *os.File // f is the temporary file. It is nil until the first write creates it.
+	size int64    // plaintext bytes written so far
 
-	provisional bool // id is a random placeholder, so all leaves will be rewritten
+	// provisional is true if the file was started with a random placeholder id. The whole file must
+	// then be re-encrypted once the blob's real id is known.
+	provisional bool
 }
 
-// syncLeaves is the number of leaves after which an asynchronous flush to disk is started.
+// syncLeaves sets how often a large blob is flushed while it is written. An asynchronous flush to
+// disk starts after every syncLeaves leaves (blocks).
 const syncLeaves = 4
 
 // write creates the temporary file if necessary and then calls f.
@@ -169,7 +178,8 @@ func (w *sealedFile) write(f func() error) error {
 	})
 }
 
-// add appends leaves to the file. Only the last leaf of a blob may be shorter than blob.LeafBytes.
+// add splits the data into leaves (blocks of blob.LeafBytes bytes), encrypts them and appends them
+// to the file. Only the last leaf of a blob may be shorter.
 func (w *sealedFile) add(leaves []byte) error {
 	for leaf := range slices.Chunk(leaves, blob.LeafBytes) {
 		if err := w.put(w.id, int(w.size/blob.LeafBytes), leaf); err != nil {
@@ -180,7 +190,7 @@ func (w *sealedFile) add(leaves []byte) error {
 	return nil
 }
 
-// put seals the i-th leaf of a blob and writes it at its offset in the file.
+// put encrypts the i-th leaf (block) of a blob and writes it at its offset in the file.
 func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
 	sealed := w.store.Box.AppendSeal(memory.Buffer(len(leaf)+seal.Overhead),
 		leafAssociatedData(id, i), leaf)
@@ -194,7 +204,8 @@ func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
 	})
 }
 
-// reseal re-encrypts all leaves so that they are bound to id.
+// reseal re-encrypts the whole file with the blob's real id as associated data, replacing the
+// placeholder id.
 func (w *sealedFile) reseal(id [32]byte) error {
 	from, buf := leafFile{w.store, w.id, w.f, w.size}, make([]byte, sealedLeafBytes)
 	for i := range from.count() {

@@ -11,33 +11,49 @@ import (
 )
 
 const (
-	minOutcomeNodes   = 2   // accuracy is reported only if at least this many nodes have feedback
-	minRequests       = 100 // minimum number of requests for a comparison
-	minOutcomes       = 50  // minimum number of predictions with feedback for a comparison
-	minEvents         = 5   // a canary with fewer failures or wrong predictions is never worse
-	latencyPercentile = 95  // the percentile of response times that is compared
-	// Machines differ in speed, so a canary counts as slower only if two conditions hold. Its
-	// latency must be more than latencyFactor times the previous release's latency, and it must be
-	// more than latencyAllowance.
+	// minOutcomeNodes is the number of nodes that must have received feedback (true outcomes)
+	// before a release's accuracy is reported. With only one node, the total would reveal that
+	// node's accuracy.
+	minOutcomeNodes = 2
+	// minRequests is the number of prediction requests that both the canary and the previous
+	// release must have served before they are compared.
+	minRequests = 100
+	// minOutcomes is the number of predictions with a known outcome that each release needs before
+	// their accuracies are compared.
+	minOutcomes = 50
+	// minEvents is the minimum number of failed requests, or of wrong predictions, that a canary
+	// must have before its rate can be considered worse than the previous release's.
+	minEvents = 5
+	// latencyPercentile is the percentile of response times by which a canary is compared with the
+	// previous release.
+	latencyPercentile = 95
+	// Nodes differ in speed, so small differences in latency are ignored. A canary is considered
+	// slower only if its latency exceeds both latencyFactor times the previous release's latency
+	// and the absolute threshold latencyAllowance.
 	latencyFactor    = 2
 	latencyAllowance = 10 * time.Millisecond
-	// Failure and error rates vary at random. A canary is worse only if its rate exceeds the
-	// previous release's rate by more than minZScore standard errors. For two equally good
-	// releases, this happens in 1 of 44 comparisons.
+	// minZScore is the significance threshold for comparing rates of failed requests or wrong
+	// predictions. A canary is considered worse only if its rate exceeds the previous release's
+	// rate by more than minZScore standard errors. For two equally good releases, this gives a
+	// false alarm in 1 of 44 comparisons.
 	minZScore = 2
 )
 
 // Verdict is the result of comparing a canary with the previous release. The canary may be promoted
 // to all nodes if every field is empty.
 type Verdict struct {
-	Worse   string // which metric is worse and by how much; empty if no metric is worse
-	Unknown string // why there is not enough data yet; empty if there is enough
-	NoData  string // why nodes cannot send serving metrics; empty if they can
+	Worse string // which metric is worse and by how much; empty if no metric is worse
+	// Unknown explains why there is not yet enough data to compare the releases. It is empty if
+	// there is enough.
+	Unknown string
+	// NoData explains why nodes cannot send serving metrics at all. It is empty if they can.
+	NoData string
 }
 
 // Compare compares the serving metrics of a canary with those of the previous release over the same
-// period. It skips accuracy if neither release has received feedback, because many applications
-// never send any.
+// period. Accuracy requires the application to send true outcomes as feedback, which many
+// applications never do. If neither release has feedback, only failure rates and latencies are
+// compared.
 func Compare(canary, before *choirv1.ServingSum) Verdict {
 	switch {
 	case canary.Requests < minRequests:

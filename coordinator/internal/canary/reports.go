@@ -15,13 +15,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Reports holds the latest serving report that each node has sent to this coordinator.
+// Reports holds the latest serving metrics (request counts, latency and accuracy) that each node
+// has sent to this coordinator.
 type Reports struct {
 	mu      sync.Mutex // guards byModel
 	byModel map[string]*trial
 }
 
-// trial holds the reports about one canary.
+// trial holds the serving metrics that nodes have reported while one canary is being evaluated.
 type trial struct {
 	version uint64 // the canary's release number
 	byNode  map[string]report
@@ -42,8 +43,8 @@ func Running(s *state.State) (refs []*choirv1.ReleaseRef) {
 	return refs
 }
 
-// Record stores a node's reports about running canaries. It ignores reports whose counts are
-// inconsistent or out of range.
+// Record stores the serving metrics that a node has reported for the current canaries. It ignores
+// reports whose counts are inconsistent or out of range.
 func (r *Reports) Record(s *state.State, node string, received []*choirv1.Serving, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -130,7 +131,9 @@ func Sum(reports []*choirv1.NodeServing, version uint64) *choirv1.ServingSum {
 		sum.Correct += own.Correct
 		sum.Loss += own.Loss
 	}
-	if outcomeNodes < minOutcomeNodes { // the sum would reveal a single node's accuracy
+	// Too few nodes have received feedback, so the totals would reveal a single node's accuracy.
+	// Omit them.
+	if outcomeNodes < minOutcomeNodes {
 		sum.Examples, sum.Correct, sum.Loss = 0, 0, 0
 	}
 	sum.LatencyUs = uint64(latency.Percentile(times, latencyPercentile) / time.Microsecond)

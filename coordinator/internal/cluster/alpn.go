@@ -2,12 +2,13 @@ package cluster
 
 import "choir.example/privacy/seal"
 
-// Application protocols (ALPN) on a coordinator's only port.
+// A coordinator serves all of these protocols on one port. The client selects one by name during
+// the TLS handshake (ALPN).
 const (
 	ProtoGRPC   = "h2"
 	ProtoRaft   = "choir-raft"
 	ProtoGossip = "choir-gossip"
-	ProtoHTTP   = "http/1.1" // the console, for browsers
+	ProtoHTTP   = "http/1.1" // used by the web console
 )
 
 // Protocols lists the application protocols in order of preference.

@@ -9,18 +9,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// personKey is the context key for the identity of the person on whose behalf commands are
-// proposed.
+// personKey is the context key for the identity of the operator or officer who made the current
+// request.
 type personKey struct{}
 
-// WithPerson returns a context that attributes proposed commands to person, whose certificate must
-// have been verified.
+// WithPerson returns a context that identifies the operator or officer who made a request. Raft
+// commands that are proposed with this context record that person as their author. The caller must
+// have verified the person's certificate.
 func WithPerson(ctx context.Context, person seal.Identity) context.Context {
 	return context.WithValue(ctx, personKey{}, person)
 }
 
-// attribute adds the current time and the person set by WithPerson to the command. It does nothing
-// if ctx has no person or the federation's protocol version does not support attribution.
+// attribute records in a command who issued it and when, using the identity that WithPerson stored
+// in ctx. It does nothing if ctx has no identity, or if the federation's protocol version is too
+// old to record authors.
 func (p *Proposer) attribute(ctx context.Context, cmd *choirv1.Command) {
 	person, ok := ctx.Value(personKey{}).(seal.Identity)
 	if !ok || !protocol.Attribution.In(p.Replica.State().Speaks()) {

@@ -17,42 +17,48 @@ const (
 	maxPacket = 64 << 10
 	// packetQueueSize is the maximum number of packets queued for one peer. Further packets are
 	// dropped, as with UDP.
-	packetQueueSize    = 256
-	packetConnLifetime = time.Minute // a packet connection is reopened after this time
+	packetQueueSize = 256
+	// packetConnLifetime is the age at which a connection for gossip packets is reopened, so that a
+	// dead peer is detected.
+	packetConnLifetime = time.Minute
 )
 
-// Kinds of gossip connections, sent as the first byte.
+// The first byte of a gossip connection is one of these values. It indicates whether the connection
+// carries individual packets or a memberlist stream.
 const (
 	gossipPackets = 'p'
 	gossipStream  = 's'
 )
 
-// gossipAddress is a placeholder address for every member, because memberlist requires an IP
-// address. The transport looks members up by name, so a member keeps its identity when its address
-// changes.
+// gossipAddress is a dummy address that is used for every coordinator, because the memberlist
+// library requires an IP address. The transport looks up the real address by name, so a coordinator
+// can change its address and remain the same gossip member.
 const gossipAddress = "127.0.0.1:1"
 
 var _ memberlist.NodeAwareTransport = (*gossipTransport)(nil)
 
-// gossipTransport is a memberlist transport that uses the TLS connections of a Wire. Packets are
-// sent as length-prefixed frames on one connection per peer, and each stream has its own
-// connection. Peers are looked up by name.
+// gossipTransport carries the memberlist library's gossip traffic over the coordinators' TLS
+// connections. Packets for a peer share one connection and are sent as length-prefixed frames. Each
+// memberlist stream has its own connection. Peers are looked up by name.
 type gossipTransport struct {
-	wire        *Wire
-	self        string
-	addressOf   func(name string) (address string, ok bool)
-	packets     chan *memberlist.Packet
-	streams     chan net.Conn
-	stopped     chan struct{}
-	once        sync.Once
-	wg          sync.WaitGroup
-	ctx         context.Context // used for all dials
+	wire      *Wire
+	self      string
+	addressOf func(name string) (address string, ok bool)
+	packets   chan *memberlist.Packet
+	streams   chan net.Conn
+	stopped   chan struct{}
+	once      sync.Once
+	wg        sync.WaitGroup
+	// ctx is the context of all outgoing connection attempts. It is cancelled on shutdown.
+	ctx         context.Context
 	cancelDials context.CancelFunc
 
 	mu    sync.Mutex // guards the fields below
 	ended bool
 	peers map[string]chan []byte
-	conns map[net.Conn]bool // incoming connections, except streams handed to memberlist
+	// conns holds the incoming connections that Shutdown must close. A stream is removed once it
+	// has been passed to memberlist.
+	conns map[net.Conn]bool
 }
 
 func newGossipTransport(
@@ -87,8 +93,8 @@ func (t *gossipTransport) accept() {
 	}
 }
 
-// serve reads the first byte of a connection, which gives its kind. It then either reads packets
-// from the connection or hands it to memberlist as a stream.
+// serve handles an incoming gossip connection. The first byte indicates whether it carries packets
+// or a stream. serve reads packets itself, and passes a stream to memberlist.
 func (t *gossipTransport) serve(conn net.Conn) {
 	keep := false
 	defer func() {
@@ -170,9 +176,9 @@ func (t *gossipTransport) WriteToAddress(b []byte, to memberlist.Address) (time.
 	return time.Now(), nil
 }
 
-// send writes the packets for one peer to a single connection. When the transport stops, the queue
-// may still contain the message that this member is leaving, so send flushes the queue if the
-// connection is still open.
+// send writes the queued gossip packets for one peer to a single connection. On shutdown it flushes
+// the queue if the connection is still open, because the queue may contain the announcement that
+// this coordinator is leaving.
 func (t *gossipTransport) send(name string, queue <-chan []byte) {
 	p := packetConn{}
 	defer p.close()
@@ -203,9 +209,9 @@ func (p *packetConn) close() {
 	}
 }
 
-// deliver writes one packet. It reconnects after an error and when the peer's address has changed.
-// It also reconnects every minute, because the connection is one-way and a dead peer would
-// otherwise go unnoticed.
+// deliver writes one gossip packet to a peer. It reconnects after an error or a change of the
+// peer's address. It also reconnects every minute to detect a dead peer, because nothing is ever
+// read from this connection.
 func (t *gossipTransport) deliver(p *packetConn, name string, b []byte, timeout time.Duration) {
 	address, _ := t.addressOf(name)
 	if t.ctx.Err() == nil && (p.address != address || time.Since(p.opened) > packetConnLifetime) {
@@ -224,7 +230,7 @@ func (t *gossipTransport) deliver(p *packetConn, name string, b []byte, timeout 
 	}
 }
 
-// open dials a peer and sends the byte that gives the kind of connection.
+// open connects to a peer and sends the first byte, kind, which is gossipPackets or gossipStream.
 func (t *gossipTransport) open(address string, kind byte, timeout time.Duration) (net.Conn, error) {
 	conn, err := t.wire.dialTLS(t.ctx, ProtoGossip, address, timeout)
 	if err != nil {
@@ -251,7 +257,7 @@ func (t *gossipTransport) DialAddressTimeout(
 	return &gossipStreamConn{conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })}, nil
 }
 
-// gossipStreamConn is a stream to a peer. It is closed when the transport cancels its dials, so
+// gossipStreamConn is an outgoing gossip stream. It is closed automatically when gossip stops, so
 // that shutdown does not wait for an unreachable machine.
 type gossipStreamConn struct {
 	net.Conn

@@ -7,11 +7,14 @@ import (
 )
 
 // throttledConn limits how many TLS handshakes use the CPU at once, so that thousands of handshakes
-// do not starve Raft and RPCs. A handshake acquires a CPU slot when data arrives and releases it at
-// the next read or write, so a slow or idle client never holds a slot.
+// do not starve Raft and RPCs. A handshake acquires a shared semaphore when data arrives, and
+// releases it before its next read or write. A slow or idle client therefore never holds the
+// semaphore.
 type throttledConn struct {
 	net.Conn
-	cpuSlots chan struct{} // nil after the handshake
+	// cpuSlots is the semaphore that all handshakes share. It is set to nil after the handshake,
+	// which turns throttling off.
+	cpuSlots chan struct{}
 	holds    bool
 }
 
@@ -44,8 +47,8 @@ func (c *throttledConn) end() {
 	c.cpuSlots = nil
 }
 
-// handshakeLimit returns the maximum number of concurrent handshakes. The limit allows a large
-// fleet to reconnect at once, but is at most half of the process's open file limit.
+// handshakeLimit returns the maximum number of concurrent TLS handshakes. The limit is high so that
+// many nodes can reconnect at once, but it is at most half of the process's open file limit.
 func handshakeLimit() int {
 	return int(min(sockets.Limit()/2, 8192))
 }

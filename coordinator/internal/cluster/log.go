@@ -26,16 +26,18 @@ var (
 	stableBucket = []byte("stable")
 )
 
-// errNotFound is returned for a stable store key that was never set. The raft library compares the
-// error text, so the text must not change.
+// errNotFound is returned when Raft reads a metadata key, such as its current term, that was never
+// set. The raft library compares the error text, so the text must not change.
 var errNotFound = errors.New("not found")
 
 // deleteBatchSize is the maximum number of log entries deleted in one transaction.
 const deleteBatchSize = 1000
 
-// LogStore implements Raft's log store and stable store on bbolt. Every value is encrypted with the
-// coordinator's data key, with its bucket and key as associated data, so a modified, swapped or
-// partially written record fails authentication. Each call to StoreLogs costs one fsync.
+// LogStore stores Raft's log entries and its metadata, such as the current term and vote, in a
+// bbolt database. The raft library calls the metadata part the stable store. Every value is
+// encrypted with the coordinator's data key, using its bucket and key as associated data. A
+// modified, swapped or partially written record therefore fails to decrypt. Each call to StoreLogs
+// costs one fsync.
 type LogStore struct {
 	*disk.Gate
 	path         string
@@ -45,16 +47,19 @@ type LogStore struct {
 
 	writeError atomic.Pointer[error] // error of the last write; nil if it succeeded
 
-	closing  atomic.Bool // true while Raft is shutting down
-	ReadOnly atomic.Bool // true if a term could not be stored; all later writes fail
+	closing atomic.Bool // true while Raft is shutting down
+	// ReadOnly makes all further writes fail. It is set if the coordinator shuts down before a new
+	// Raft term could be saved; see keyTerm.
+	ReadOnly atomic.Bool
 }
 
 // openLog opens or creates the store and verifies every record in it. Raft's safety depends on the
 // stored log and votes, so a damaged record must never be used.
 func openLog(path string, box *seal.Box, g *disk.Gate) (*LogStore, error) {
 	s := &LogStore{Gate: g, path: path, box: box}
-	// When bbolt opens a file for writing, it scans the file in goroutines whose panics cannot be
-	// recovered. Therefore verify the file in read-only mode first.
+	// Verify an existing file in read-only mode first. Opening a damaged file for writing would
+	// crash the process, because bbolt then scans the file in goroutines whose panics cannot be
+	// recovered.
 	if info, err := os.Stat(path); err == nil {
 		if info.Size() == 0 {
 			return nil, fmt.Errorf("open raft log %s: the file is empty; %s", path, DamageHint)
@@ -72,13 +77,16 @@ func openLog(path string, box *seal.Box, g *disk.Gate) (*LogStore, error) {
 	return s, nil
 }
 
-// CreateEmptyLog creates an empty store if none exists. It returns an error if the existing store
-// has entries, because they belong to another coordinator.
+// CreateEmptyLog creates an empty Raft log for a new coordinator, unless an empty one already
+// exists. It returns an error if the file contains Raft data, because that data must belong to
+// another coordinator.
 func CreateEmptyLog(path string, box *seal.Box) error {
 	if _, err := os.Stat(path); err == nil {
 		return emptyRaftLog(path, box)
 	}
-	begun := path + ".new" // a power failure must not leave a partial store at path
+	// Create the database under a temporary name and then rename it, so that a power failure cannot
+	// leave an incomplete file at path.
+	begun := path + ".new"
 	if err := os.Remove(begun); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("create raft log: %w", err)
 	}
@@ -140,10 +148,12 @@ func (s *LogStore) makeBuckets() error {
 	})
 }
 
-// recoverCorruption calls f and converts the panics and memory faults that bbolt raises on a
-// damaged file into an error that includes DamageHint.
+// recoverCorruption calls f, which accesses the bbolt database. A damaged file can make bbolt panic
+// or cause a memory fault. recoverCorruption converts both into an error that includes DamageHint.
 func recoverCorruption(f func() error) (err error) {
-	faults := debug.SetPanicOnFault(true) // a page number may point past the end of a truncated file
+	// bbolt maps the file into memory, so reading past the end of a truncated file causes a memory
+	// fault. Turn such a fault into a panic that can be recovered.
+	faults := debug.SetPanicOnFault(true)
 	defer func() {
 		debug.SetPanicOnFault(faults)
 		if r := recover(); r != nil {
@@ -178,21 +188,21 @@ func (s *LogStore) checkComplete(snapshot uint64) error {
 	})
 }
 
-// verify decrypts every record once.
+// verify checks the database for damage by decrypting every record.
 func (s *LogStore) verify() error {
 	info, err := os.Stat(s.path)
 	if err != nil {
 		return err
 	}
 	return s.DB.View(func(tx *bbolt.Tx) error {
-		// bbolt extends the file before it uses new pages, so a file that is shorter than the
-		// database has been truncated.
+		// bbolt always grows the file before it uses new pages. If the file is smaller than the
+		// size recorded in the database, it must have been truncated.
 		if info.Size() < tx.Size() {
 			return fmt.Errorf("the file is truncated: it has %d of %d bytes; %s", info.Size(), tx.Size(),
 				DamageHint)
 		}
 		if k, _ := tx.Cursor().First(); k == nil {
-			return nil // the database was created but never written to
+			return nil // The file has no buckets because nothing was ever written to it. This is not damage.
 		}
 		if tx.Bucket(LogBucket) == nil || tx.Bucket(stableBucket) == nil {
 			return fmt.Errorf("a database bucket is missing; %s", DamageHint)
@@ -309,8 +319,9 @@ func (s *LogStore) update(f func(tx *bbolt.Tx) error) error {
 	return err
 }
 
-// checkWritable returns the error that prevents writes to the log, or nil if the log is writable.
-// After a failed write it makes a test write, because Raft might not write again by itself.
+// checkWritable returns the error that prevents writes to the Raft log, or nil if the log is
+// writable. If the last write failed, it makes a test write to detect recovery, because Raft may
+// have nothing more to write.
 func (s *LogStore) checkWritable() error {
 	if s.writeError.Load() == nil {
 		return nil
@@ -322,7 +333,9 @@ func encodeLog(l *raft.Log) []byte {
 	b := make([]byte, 0, 21+len(l.Extensions)+len(l.Data))
 	b = binary.BigEndian.AppendUint64(b, l.Term)
 	b = append(b, byte(l.Type))
-	appended := int64(0) // Raft's internal entries may have no timestamp
+	// Store 0 if the entry has no timestamp, as can be the case for entries that Raft creates
+	// itself.
+	appended := int64(0)
 	if !l.AppendedAt.IsZero() {
 		appended = l.AppendedAt.UnixNano()
 	}
@@ -373,7 +386,8 @@ func (s *LogStore) DeleteRange(lo, hi uint64) error {
 	return nil
 }
 
-// Set writes a value to the stable store. A failed write of the Raft term is retried; see keyTerm.
+// Set writes a Raft metadata value, such as the current term or vote. If writing the term fails,
+// Set retries instead of returning an error; see keyTerm.
 func (s *LogStore) Set(k, v []byte) error {
 	put := func() error {
 		return s.update(func(tx *bbolt.Tx) error {
@@ -386,25 +400,26 @@ func (s *LogStore) Set(k, v []byte) error {
 	}
 	for wait := 50 * time.Millisecond; err != nil && !errors.Is(err, disk.ErrKilled) &&
 		!s.closing.Load(); wait = min(2*wait, time.Second) {
-		// The disk may be full. A replica that cannot store its term retries, and does not
-		// participate in Raft until the write succeeds.
+		// The term could not be saved, perhaps because the disk is full. Keep retrying. This blocks
+		// Raft on this coordinator until the write succeeds.
 		time.Sleep(wait)
 		err = put()
 	}
-	// The coordinator is shutting down and the term is still not stored, so block all later writes.
+	// The retries ended because the coordinator is shutting down, and the Raft term is still not
+	// saved. Make all later writes fail, so that Raft cannot vote or accept entries in that term.
 	if err != nil && !errors.Is(err, disk.ErrKilled) {
 		s.ReadOnly.Store(true)
 	}
 	return nil
 }
 
-// keyTerm is the stable store key of the Raft term. Raft panics if its term cannot be stored, so
-// Set retries that write until it succeeds. If the coordinator is killed or stopped while retrying,
-// Set reports success. This is safe even if Raft then responds to a message: granting a vote or
-// acknowledging an entry requires another write, and all further writes fail.
+// keyTerm is the database key under which Raft saves its current term. Raft panics if this write
+// fails, so Set retries it until it succeeds. If the coordinator is killed or stopped during the
+// retries, Set reports success although the term was not saved. This is safe because all further
+// writes then fail, and Raft cannot grant a vote or acknowledge an entry without another write.
 const keyTerm = "CurrentTerm"
 
-// Get reads a value from the stable store.
+// Get reads a Raft metadata value, such as the current term or vote.
 func (s *LogStore) Get(k []byte) (v []byte, err error) {
 	err = s.DB.View(func(tx *bbolt.Tx) error {
 		sealed := tx.Bucket(stableBucket).Get(k)
@@ -417,10 +432,10 @@ func (s *LogStore) Get(k []byte) (v []byte, err error) {
 	return v, err
 }
 
-// SetUint64 writes an integer to the stable store.
+// SetUint64 is like Set for an integer value.
 func (s *LogStore) SetUint64(k []byte, v uint64) error { return s.Set(k, IndexKey(v)) }
 
-// GetUint64 reads an integer from the stable store.
+// GetUint64 is like Get for an integer value.
 func (s *LogStore) GetUint64(k []byte) (uint64, error) {
 	v, err := s.Get(k)
 	if err != nil {

@@ -35,7 +35,9 @@ func CreateLogFromState(
 	address := raft.ServerAddress(self.Address)
 	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(self.Name),
 		Address: address}}}
-	_, transport := raft.NewInmemTransport(address) // used only to encode the address
+	// Creating a snapshot requires a transport, but only to encode the voter's address. An
+	// in-memory transport is enough.
+	_, transport := raft.NewInmemTransport(address)
 	sink, err := snaps.Create(raft.SnapshotVersionMax, s.Index, term, alone, s.Index,
 		transport)
 	if err != nil {

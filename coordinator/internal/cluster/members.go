@@ -20,10 +20,15 @@ import (
 )
 
 const (
-	gossipTimeout = 3 * time.Second        // timeout for a dial, a full state sync or sending a packet
-	leaveTimeout  = 500 * time.Millisecond // timeout for broadcasting a leave or update message
-	loadPeriod    = 100 * time.Millisecond // minimum interval between load updates
-	joinPeriod    = time.Second
+	// gossipTimeout is the timeout for connecting to a peer, sending a gossip packet, or exchanging
+	// the full member list.
+	gossipTimeout = 3 * time.Second
+	// leaveTimeout is the timeout for announcing that this coordinator is leaving or that its load
+	// has changed.
+	leaveTimeout = 500 * time.Millisecond
+	// loadPeriod is the minimum interval between two announcements of this coordinator's load.
+	loadPeriod = 100 * time.Millisecond
+	joinPeriod = time.Second
 )
 
 // Member is a coordinator that is alive according to gossip.
@@ -35,7 +40,7 @@ type Member struct {
 }
 
 // Members uses gossip to track which coordinators are alive and how busy they are. The information
-// is only a hint and never replaces a Raft quorum.
+// may be out of date, so it must not be used for decisions that require a Raft majority.
 type Members struct {
 	list        *memberlist.Memberlist
 	trans       *gossipTransport
@@ -66,7 +71,9 @@ func OpenMembers(name, address string, voters func() []Voter, w *Wire) (*Members
 	conf.GossipInterval, conf.PushPullInterval, conf.TCPTimeout = 50*time.Millisecond, 10*time.Second,
 		gossipTimeout
 	conf.EnableCompression = false
-	conf.DisableTcpPings = true // packets are already sent over TCP
+	// Disable memberlist's fallback pings over TCP. They would be redundant, because this transport
+	// already sends all packets over TCP.
+	conf.DisableTcpPings = true
 	conf.Logger = log.New(&lineWriter{w.Log, "memberlist"}, "", 0)
 	list, err := memberlist.Create(conf)
 	if err != nil {
@@ -86,8 +93,9 @@ func (m *Members) addressOf(name string) (string, bool) {
 	return "", false
 }
 
-// Run joins the other voters, keeps retrying any that are missing, and gossips changes in load.
-// After Run returns, gossip opens no new connections.
+// Run connects to the other coordinators by gossip and keeps retrying those that are unreachable.
+// It also announces changes in this coordinator's load. After Run returns, gossip opens no new
+// connections.
 func (m *Members) Run(ctx context.Context) {
 	var joining sync.WaitGroup
 	defer joining.Wait()
@@ -111,7 +119,7 @@ func (m *Members) Run(ctx context.Context) {
 	}
 }
 
-// join contacts the voters that are not yet gossip members.
+// join tries to connect to each coordinator that gossip does not currently list as alive.
 func (m *Members) join() {
 	var missing []string
 	voters := m.voters()
@@ -130,7 +138,8 @@ func (m *Members) join() {
 	}
 }
 
-// SetLoad sets the load that this coordinator gossips.
+// SetLoad sets this coordinator's load, which is the number of updates that it is processing. The
+// value is gossiped to the other coordinators.
 func (m *Members) SetLoad(load float64) {
 	m.mu.Lock()
 	same := m.load == load
@@ -151,7 +160,9 @@ func (m *Members) ByLoad() []Member {
 	out := slices.Collect(maps.Values(m.alive))
 	for i := range out {
 		if out[i].Name == m.self.Name {
-			out[i].Load = m.load // the gossiped value may be stale
+			// Use this coordinator's current load, because the value last announced by gossip may
+			// be out of date.
+			out[i].Load = m.load
 		}
 	}
 	m.mu.Unlock()
@@ -218,10 +229,11 @@ var (
 	_ memberlist.EventDelegate = (*Members)(nil)
 )
 
-// NotifyMsg ignores user messages, because all decisions go through Raft.
+// NotifyMsg ignores application-defined gossip messages. Coordinators send none, because they agree
+// on all decisions through Raft.
 func (*Members) NotifyMsg([]byte) {}
 
-// GetBroadcasts returns nil, because Members broadcasts no user messages.
+// GetBroadcasts returns nil, because coordinators send no application-defined gossip messages.
 func (*Members) GetBroadcasts(int, int) [][]byte { return nil }
 
 // LocalState returns nil, because Members adds no data to memberlist's full state sync.

@@ -11,7 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// When a call times out, its connection is closed if no data has arrived for maxIdleOnTimeout.
+// maxIdleOnTimeout is used to detect dead connections to peers. When a call times out, its
+// connection is closed if no data has arrived on it for this long.
 const maxIdleOnTimeout = 1500 * time.Millisecond
 
 // peerDialer manages the connection that a gRPC client uses to reach another coordinator. If a call
@@ -26,8 +27,10 @@ type peerDialer struct {
 // idleTrackingConn is a connection that records when data last arrived.
 type idleTrackingConn struct {
 	net.Conn
-	since    time.Time
-	lastRead atomic.Int64 // time of the last read, in nanoseconds after the time in the since field
+	since time.Time
+	// lastRead is the time at which data last arrived, stored as an offset in nanoseconds from
+	// c.since.
+	lastRead atomic.Int64
 }
 
 func (c *idleTrackingConn) Read(b []byte) (int, error) {

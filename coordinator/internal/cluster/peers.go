@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// broadcastTimeout is the timeout for requesting status and node presence from the other
-// coordinators.
+// broadcastTimeout is the timeout for requesting another coordinator's status and its list of
+// online nodes.
 const broadcastTimeout = time.Second
 
 // maxReplyBytes is the maximum size of a response. The reports of thousands of nodes can exceed
@@ -30,7 +30,9 @@ type Peers struct {
 	mu           sync.Mutex // guards the fields below
 	conns        map[string]peerConn
 	unresponsive map[string]bool // peers that did not respond to the last request
-	probing      bool            // true while a goroutine probes the unresponsive peers
+	// probing is true while a background goroutine checks whether the unresponsive peers have
+	// recovered.
+	probing bool
 }
 
 type peerConn struct {
@@ -63,7 +65,9 @@ func (p *Peers) Conn(name, address string) (grpc.ClientConnInterface, error) {
 	defer p.mu.Unlock()
 	conn, ok := p.conns[name]
 	if ok && conn.address != address {
-		_ = conn.Close() // the peer has rejoined at a different address
+		// The peer has rejoined at a different address, so replace the connection to its old
+		// address.
+		_ = conn.Close()
 		ok = false
 	}
 	if !ok {
@@ -77,7 +81,8 @@ func (p *Peers) Conn(name, address string) (grpc.ClientConnInterface, error) {
 	return conn, nil
 }
 
-// CloseExcept closes the connections to coordinators that are not among the voters.
+// CloseExcept closes all peer connections except those to the given coordinators at their current
+// addresses.
 func (p *Peers) CloseExcept(voters []Voter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,8 +104,8 @@ func (p *Peers) Close() {
 	}
 }
 
-// Ask requests node presence and coordinator status from the other coordinators in parallel. It
-// waits at most one second and returns the responses by coordinator name.
+// Ask requests each other coordinator's status and its list of online nodes, in parallel. It waits
+// at most one second and returns the responses keyed by coordinator name.
 func (p *Peers) Ask(
 	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {
@@ -127,9 +132,9 @@ func (p *Peers) Ask(
 	return answers
 }
 
-// AskResponsive is like Ask but skips coordinators that did not respond last time, and probes them
-// in the background until they respond. Rounds use it so that a hung coordinator does not delay
-// them.
+// AskResponsive is like Ask, but does not wait for coordinators that failed to respond last time.
+// It retries those coordinators in the background, and includes them again once they respond. This
+// prevents a hung coordinator from delaying training rounds.
 func (p *Peers) AskResponsive(
 	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {

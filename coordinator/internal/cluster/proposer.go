@@ -24,7 +24,8 @@ type Proposer struct {
 	Name    string // this coordinator's name
 	Replica *Replica
 	Peers   *Peers
-	Now     func() time.Time // clock for timestamping commands attributed to a person
+	// Now returns the current time. It is used to timestamp the commands of operators and officers.
+	Now func() time.Time
 }
 
 // Propose appends a command to the log, forwarding it to the leader if necessary, and waits until
@@ -48,10 +49,9 @@ func (p *Proposer) Propose(ctx context.Context, cmd *choirv1.Command) error {
 // Commit appends a command to the log, retrying across leader changes until ctx is done or
 // CommitTimeout expires.
 //
-// An attempt with an unknown outcome may have been committed, in which case state.Apply rejects the
-// retry as a duplicate. To detect this case, Commit calls the done callback, which must report
-// whether the command has taken effect in the given state. The callback may be nil for idempotent
-// commands.
+// A proposal that timed out may still have been committed, and state.Apply then rejects the retry
+// as a duplicate. The done callback lets Commit recognise this case as a success. It must report
+// whether the command has taken effect in the given state. It may be nil for idempotent commands.
 func (p *Proposer) Commit(
 	ctx context.Context, cmd *choirv1.Command, done func(*state.State) bool,
 ) error {
@@ -79,8 +79,8 @@ func (p *Proposer) ProposeAsLeader(ctx context.Context, cmd *choirv1.Command) er
 	return err
 }
 
-// Retry calls f until it succeeds, its command is rejected, or ctx is done. The backoff between
-// calls grows from 20 ms to 500 ms.
+// Retry calls f, which typically proposes a Raft command, until f succeeds, the command is
+// rejected, or ctx is done. The backoff between calls grows from 20 ms to 500 ms.
 func (p *Proposer) Retry(ctx context.Context, f func() error) error {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 500*time.Millisecond) {
 		err := f()
@@ -117,9 +117,10 @@ func (p *Proposer) forward(ctx context.Context, cmd []byte) error {
 	return &RefusedError{p.refusalError(reply)}
 }
 
-// refusalError returns the reason why a forwarded command was rejected. This replica has also
-// applied the command, so it usually has the original error. The leader's error text is used if the
-// entry arrived in a snapshot or never reached the log.
+// refusalError returns the error for a command that was forwarded to the leader and rejected. This
+// replica usually has the original error value, because it applies the same log entry. Otherwise
+// the error is rebuilt from the leader's reply. That is necessary if the command never reached the
+// log, or if this replica received a snapshot instead of the entry.
 func (p *Proposer) refusalError(reply *choirv1.ProposeReply) error {
 	own := p.Replica.refused.of(reply.Index)
 	switch {

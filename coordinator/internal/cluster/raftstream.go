@@ -10,18 +10,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftStallTimeout is how long a partially received Raft message may stall. The goroutine that
-// reads a snapshot also handles votes, so without a timeout a leader that dies while sending a
-// snapshot would block the election.
+// raftStallTimeout is how long to wait for more data in the middle of a Raft message. Raft reads
+// snapshots and handles votes in the same goroutine. Without the timeout, a leader that died while
+// sending a snapshot would block the election of its successor.
 const raftStallTimeout = 5 * time.Second
 
-// raftStream implements raft.StreamLayer on a Wire. Close closes all connections and cancels
-// pending dials, because Raft waits for its goroutines on shutdown and they may be blocked sending
-// to a dead machine.
+// raftStream provides Raft's network connections by implementing raft.StreamLayer on a Wire. It
+// tracks all connections and pending dials so that Close can abort them. Otherwise Raft's shutdown
+// would hang on goroutines that are blocked sending to a dead machine.
 type raftStream struct {
 	*connQueue
-	wire        *Wire
-	ctx         context.Context // used for all dials
+	wire *Wire
+	// ctx is the context of all outgoing connection attempts. Close cancels it.
+	ctx         context.Context
 	cancelDials context.CancelFunc
 
 	mu    sync.Mutex // guards conns
@@ -95,8 +96,9 @@ func (c *raftConn) Close() error {
 	return c.Conn.Close()
 }
 
-// raftRequests is a connection on which a peer sends one request at a time. It may be idle between
-// requests, but raftStallTimeout applies from the first byte of a request until the response.
+// raftRequests is an incoming Raft connection, on which a peer sends one request at a time. The
+// connection may be idle between requests. Once a request has started to arrive, each read times
+// out after raftStallTimeout, until the response is written.
 type raftRequests struct {
 	net.Conn
 	begun atomic.Bool
@@ -108,7 +110,9 @@ func (c *raftRequests) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b)
 	if err != nil {
-		_ = c.Close() // otherwise Raft would keep waiting for the rest of the message
+		// Close the connection after a failed read. Otherwise Raft would keep waiting for the rest
+		// of the message.
+		_ = c.Close()
 	}
 	c.begun.Store(true)
 	return n, err

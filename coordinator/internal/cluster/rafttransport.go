@@ -7,12 +7,14 @@ import "github.com/hashicorp/raft"
 // message of its own.
 const maxAppendBytes = 512 << 10
 
-// raftTransport limits the size of AppendEntries messages in bytes. The raft library limits only
-// the number of entries, and each entry can be up to 64 KiB. The transport truncates the request,
-// and Raft continues after the last entry that was sent.
+// raftTransport limits the size in bytes of the messages that replicate log entries
+// (AppendEntries). The raft library limits only the number of entries, and each entry can be up to
+// 64 KiB. The transport drops the entries that do not fit, and Raft sends them in a later message.
 type raftTransport struct {
 	*raft.NetworkTransport
-	acks *acks // sees all heartbeat responses, since Raft never sends heartbeats in a pipeline
+	// acks records which messages the peers have acknowledged. It does not track pipelined
+	// messages, but that is sufficient because Raft never sends heartbeats through a pipeline.
+	acks *acks
 }
 
 // AppendEntries sends as many of the request's entries as fit in maxAppendBytes.

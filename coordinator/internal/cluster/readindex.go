@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leaderCheckInterval is how often a read that is waiting for acknowledgements checks that this
-// replica is still the leader.
+// leaderCheckInterval is how often ReadIndex checks that this replica is still the leader, while it
+// waits for the other replicas to acknowledge a heartbeat.
 const leaderCheckInterval = 50 * time.Millisecond
 
 // ReadIndex returns the index of the last committed command, as of some moment during the call. A
@@ -35,10 +35,10 @@ func (r *Replica) isLeaderIn(term uint64) bool {
 	return r.Raft.State() == raft.Leader && r.Term() == term
 }
 
-// confirmLeadership waits until a majority of the voters have acknowledged a message that was sent
-// in this term after the call started. Raft's VerifyLeader is used only to trigger heartbeats
-// immediately. Its success is not sufficient, because it also counts responses to earlier messages
-// and responses from non-voters.
+// confirmLeadership checks that this replica is still the leader in the given term. It waits until
+// a majority of the voters have acknowledged a message that was sent after the call started. The
+// raft library's VerifyLeader is not sufficient, because it also counts responses to earlier
+// messages and responses from non-voters. It is called only to trigger heartbeats immediately.
 func (r *Replica) confirmLeadership(ctx context.Context, term uint64) error {
 	since := r.acks.stamp(term)
 	_, lost := await(ctx, r, r.Raft.VerifyLeader)
@@ -60,16 +60,17 @@ func (r *Replica) confirmLeadership(ctx context.Context, term uint64) error {
 	return ctx.Err()
 }
 
-// stamp is a logical timestamp that orders a leader's messages and reads.
+// stamp is a logical timestamp that consists of a Raft term and a sequence number. The leader uses
+// stamps to determine whether a message was sent after a read started.
 type stamp struct{ term, number uint64 }
 
-// acks records, for each peer, the stamp of the latest message from this replica that the peer has
-// acknowledged.
+// acks tracks which of the leader's messages the peers have acknowledged. For each peer, it stores
+// the logical timestamp (stamp) of the newest acknowledged message.
 type acks struct {
 	mu     sync.Mutex // guards the fields below
-	issued uint64     // number of the latest stamp
+	issued uint64     // issued is the sequence number of the most recently created stamp.
 	latest map[raft.ServerID]stamp
-	more   chan struct{} // closed when the latest field changes
+	more   chan struct{} // more is closed and replaced whenever a peer acknowledges a newer message.
 }
 
 func newAcks() *acks {
@@ -83,7 +84,8 @@ func (a *acks) stamp(term uint64) stamp {
 	return stamp{term, a.issued}
 }
 
-// send stamps and sends a message, and records the stamp if the receiver acknowledges it.
+// send sends an AppendEntries message to a peer. If the peer acknowledges the message, send records
+// the logical timestamp (stamp) at which it was sent.
 func (a *acks) send(
 	by raft.Transport, id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
@@ -102,8 +104,8 @@ func (a *acks) send(
 	return nil
 }
 
-// majority reports whether a majority of the voters have acknowledged a message that is newer than
-// the given stamp (since) and from the same term. The leader always counts towards the majority.
+// majority reports whether a majority of the voters have acknowledged a message that was sent after
+// the logical timestamp since, in the same term. The leader itself is always included in the count.
 // The returned channel is closed at the next acknowledgement.
 func (a *acks) majority(
 	servers []raft.Server, leader raft.ServerID, since stamp,

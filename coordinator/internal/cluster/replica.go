@@ -32,8 +32,9 @@ var ErrNotLeader = errors.New("this coordinator is not the leader")
 // ApplyTimeout is the timeout for adding a command to the leader's queue.
 const ApplyTimeout = 2 * time.Second
 
-// maxAppendEntries is the maximum number of log entries in one message; maxAppendBytes limits their
-// total size. With Raft's default of 64, replication stalls under a backlog.
+// maxAppendEntries is the maximum number of log entries in one Raft message; maxAppendBytes limits
+// their total size. The raft library's default of 64 is too low, because replication then stalls
+// when many entries are waiting.
 const maxAppendEntries = 512
 
 // Replica connects the state machine of package state to Raft. It applies committed commands in
@@ -50,18 +51,22 @@ type Replica struct {
 	closing        atomic.Bool
 
 	state atomic.Pointer[state.State]
-	// leadTerm is the latest term in which this replica became leader and applied all entries
-	// committed in earlier terms.
-	leadTerm        atomic.Uint64
-	mu              sync.Mutex // guards changed, leaderCtx and cancelLeaderCtx
-	changed         chan struct{}
-	leaderCtx       context.Context
-	cancelLeaderCtx context.CancelFunc // set by LeaderContext; reset to nil when the leader changes
+	// leadTerm is the latest Raft term in which this replica was ready to lead. It is set after an
+	// election, once the replica has applied all entries from earlier terms.
+	leadTerm  atomic.Uint64
+	mu        sync.Mutex // guards changed, leaderCtx and cancelLeaderCtx
+	changed   chan struct{}
+	leaderCtx context.Context
+	// cancelLeaderCtx cancels the context that LeaderContext returned. It is called and reset to
+	// nil when the leader changes.
+	cancelLeaderCtx context.CancelFunc
 	refused         refusals
 	// haltError is the reason why this replica has stopped applying entries, or nil. Only Raft's
 	// state machine goroutine uses it.
-	haltError    error
-	NewerVersion chan error // receives haltError when the replica halts
+	haltError error
+	// NewerVersion receives an error if the replica stops because a log entry or snapshot requires
+	// a newer version of choir.
+	NewerVersion chan error
 }
 
 // RefusedError reports that state.Apply rejected a command. Every replica reaches the same result,
@@ -76,8 +81,9 @@ func IsRefusal(err error) bool {
 	return errors.As(err, &r)
 }
 
-// refusals is a ring buffer of the errors of recently rejected commands. It lets a coordinator that
-// forwarded a command return the original error value instead of the leader's error text.
+// refusals is a ring buffer of the errors of recently rejected commands. When a follower forwards a
+// command, the leader can report a rejection only as text. The follower applies the same command,
+// so it can look up the original error value here.
 type refusals struct {
 	mu   sync.Mutex // guards last
 	last [64]refusal
@@ -107,9 +113,11 @@ func (r *refusals) of(index uint64) error {
 
 // ReplicaConfig holds the settings for Replica.Open.
 type ReplicaConfig struct {
-	Name      string
-	Dir       string
-	Voters    []Voter // initial voters for an empty log; if none, the replica waits for a peer's log
+	Name string
+	Dir  string
+	// Voters lists the initial cluster members, which are written to the log if it is empty. If
+	// Voters is empty, the replica waits to receive the log from a peer.
+	Voters    []Voter
 	Heartbeat time.Duration
 	Box       *seal.Box
 	Stream    raft.StreamLayer
@@ -181,7 +189,9 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	}
 	if r.Raft, err = raft.NewRaft(conf, (*FSM)(r), logs, r.RaftLog, r.Snapshots, r.trans); err != nil {
 		if r.haltError != nil {
-			err = r.haltError // Raft's own error only reports that no snapshot could be loaded
+			// The snapshot was written by a newer version of choir. Report that cause, because
+			// Raft's own error only states that no snapshot could be loaded.
+			err = r.haltError
 		}
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.trans.Close(), r.RaftLog.Close())
 	}
@@ -211,9 +221,9 @@ func (r *Replica) bootstrap(conf *raft.Config, voters []Voter) error {
 	return nil
 }
 
-// isHalfBootstrapped reports whether a crash happened between the two writes of Raft's bootstrap:
-// the first term, and the entry that lists the voters. Without that entry, no leader could ever be
-// elected.
+// isHalfBootstrapped reports whether a crash interrupted the creation of the Raft log. Raft first
+// saves the initial term, and then writes the entry that lists the voters. If that entry is
+// missing, no leader can ever be elected.
 func (r *Replica) isHalfBootstrapped() bool {
 	term, noTerm := r.RaftLog.GetUint64([]byte(keyTerm))
 	last, noIndex := r.RaftLog.LastIndex()
@@ -265,7 +275,9 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 		return 0, &RefusedError{fmt.Errorf("the command has %d bytes; the maximum is %d", len(command),
 			state.MaxCommand)}
 	}
-	if err := r.State().Understands(command); err != nil { // reject it before it is replicated
+	// Reject a command that some coordinators might be too old to read, before it enters the Raft
+	// log.
+	if err := r.State().Understands(command); err != nil {
 		return 0, &RefusedError{err}
 	}
 	if err := ctx.Err(); err != nil {
@@ -287,14 +299,14 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 	return f.Index(), nil
 }
 
-// AnnounceCommit sends the current commit index to the other replicas immediately. Raft normally
-// sends the index with the next entry, or after up to 100 ms if there is none. AnnounceCommit
-// avoids that delay by appending a barrier entry.
+// AnnounceCommit makes the other replicas apply newly committed entries without delay. Raft
+// normally sends the commit index with the next entry, or after up to 100 ms if there is none.
+// AnnounceCommit appends an empty entry (a barrier), so that the index is sent immediately.
 func (r *Replica) AnnounceCommit() { r.Raft.Barrier(ApplyTimeout) }
 
 // await starts a Raft operation and waits until it completes or ctx is done. If ctx is done first,
-// the outcome is unknown. Raft has no deadlines of its own, and its main loop blocks while a term
-// cannot be stored or a snapshot is being received.
+// the outcome is unknown. The wrapper is needed because Raft operations have no deadline, and can
+// block for long while Raft retries saving its term or receives a snapshot.
 func await[F raft.Future](ctx context.Context, r *Replica, ask func() F) (none F, _ error) {
 	type answer struct {
 		future F
@@ -326,7 +338,9 @@ func (r *Replica) lastCommand(commit uint64) (uint64, error) {
 		var l raft.Log
 		err := r.Snapshots.logs.GetLog(i, &l)
 		if errors.Is(err, raft.ErrLogNotFound) {
-			break // the entry was compacted into a snapshot of an applied state
+			// The entry was deleted after a snapshot was taken, so the current state already
+			// includes it.
+			break
 		}
 		if err != nil {
 			return 0, fmt.Errorf("read entry %d: %w", i, err)
@@ -391,8 +405,9 @@ func (r *Replica) LeaderContext() context.Context {
 	return r.leaderCtx
 }
 
-// observe is a Raft observer filter that cancels the leader context when the leader changes. It
-// always returns false, so no event is delivered to a channel.
+// observe is called by the raft library for each Raft event. When the leader changes, it cancels
+// the context that LeaderContext returned. It always returns false, because the library would
+// otherwise also deliver the event to a channel.
 func (r *Replica) observe(o *raft.Observation) bool {
 	if _, ok := o.Data.(raft.LeaderObservation); ok {
 		r.mu.Lock()
@@ -408,9 +423,9 @@ func (r *Replica) observe(o *raft.Observation) bool {
 // Term returns the current Raft term.
 func (r *Replica) Term() uint64 { return r.Raft.CurrentTerm() }
 
-// RunWhileLeader calls f each time this replica becomes the leader. It first waits for a barrier,
-// so f sees all previously committed entries. When leadership is lost, it cancels f's context and
-// waits for f to return. RunWhileLeader returns when ctx is done.
+// RunWhileLeader calls f each time this replica becomes the leader. Before calling f, it waits
+// until the replica has applied all previously committed entries. When leadership is lost, it
+// cancels f's context and waits for f to return. RunWhileLeader returns when ctx is done.
 func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context, term uint64)) {
 	stop := func() {}
 	defer func() { stop() }()
@@ -418,7 +433,9 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.Raft.LeaderCh(): // Raft may drop a notification, so always stop the previous call of f
+		// Leadership has changed. Raft may have dropped the notification that leadership was lost
+		// in between, so always stop the running call of f before starting a new one.
+		case <-r.Raft.LeaderCh():
 			stop()
 			stop = func() {}
 			term, leads := r.awaitLeaderBarrier(ctx)
@@ -450,25 +467,29 @@ func (r *Replica) awaitLeaderBarrier(ctx context.Context) (term uint64, leads bo
 	return 0, false
 }
 
-// StopWaitingForDisk stops the retries of a failed write of the Raft term, so that Raft can shut
-// down.
+// StopWaitingForDisk must be called before shutdown if the disk may be failing. A failed write of
+// the Raft term is otherwise retried forever, which would prevent Raft from stopping.
 func (r *Replica) StopWaitingForDisk() { r.RaftLog.closing.Store(true) }
 
 // Close stops Raft. If handOn is true and this replica is the leader, it first transfers leadership
 // to another replica.
 func (r *Replica) Close(handOn bool) error {
 	if handOn && r.Raft.State() == raft.Leader {
-		_ = r.Raft.LeadershipTransfer().Error() // fails if this is the only voter
+		// The transfer is best effort. It fails, for example, if there is no other coordinator.
+		_ = r.Raft.LeadershipTransfer().Error()
 	}
 	r.StopWaitingForDisk()
 	r.drain()
 	ended := r.Raft.Shutdown()
-	err := r.trans.Close() // aborts the RPCs that Raft's goroutines are blocked on
+	// Close the transport before waiting for the shutdown to finish. This aborts any RPCs on which
+	// Raft's goroutines are blocked.
+	err := r.trans.Close()
 	return errors.Join(err, ended.Error(), r.RaftLog.Close())
 }
 
-// drain waits briefly for the operations started by await to complete. Raft never completes an
-// operation that is still queued at shutdown, which would leak await's goroutine.
+// drain is called before shutdown and waits briefly for pending Raft operations to complete. Raft
+// never completes an operation that is still queued at shutdown, so the goroutine that waits for it
+// (see await) would leak.
 func (r *Replica) drain() {
 	const moment = 5 * time.Millisecond
 	r.closing.Store(true)
@@ -501,8 +522,9 @@ func (f *FSM) Apply(l *raft.Log) any {
 	return nil
 }
 
-// stop halts this replica after an entry or snapshot written by a newer version of choir. Skipping
-// the entry or snapshot would make this replica's state diverge from the other replicas.
+// stop halts this replica because it has received a log entry or snapshot from a newer version of
+// choir. The replica cannot skip that data, because its state would then differ from the other
+// replicas' state.
 func (f *FSM) stop(err error) error {
 	f.haltError = err
 	f.NewerVersion <- err
@@ -516,9 +538,9 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	return fsmSnapshot{r.State()}, r.haltError
 }
 
-// Restore replaces the state with the content of a snapshot. A snapshot from a newer version of
-// choir halts the replica. Restore then also rejects older snapshots, because the log entries
-// needed to catch up from them have been deleted.
+// Restore replaces the state with the content of a snapshot. If the snapshot was written by a newer
+// version of choir, the replica halts and Restore rejects all further snapshots. Falling back to an
+// older snapshot would not work, because the log entries that follow it have been deleted.
 func (f *FSM) Restore(rc io.ReadCloser) error {
 	if f.haltError != nil {
 		return errors.Join(f.haltError, rc.Close())

@@ -20,9 +20,10 @@ import (
 // scrubEntries is the number of log entries that Scrub reads between pauses.
 const scrubEntries = 256
 
-// Scrub reads every log entry and snapshot at a limited rate and calls found for each damaged one.
-// If it finds damage, it takes a new snapshot of the in-memory state, which was built from intact
-// data, and deletes the damaged data.
+// Scrub checks the Raft log and the snapshots for disk corruption. It reads them at a limited rate
+// and calls found for each damaged entry or snapshot. Disk corruption does not affect the state in
+// memory, so Scrub repairs damage by taking a new snapshot of that state and deleting the damaged
+// data.
 func (r *Replica) Scrub(ctx context.Context, found func(what string)) error {
 	entry, err := r.RaftLog.scrub(ctx, found)
 	if err != nil {
@@ -109,14 +110,15 @@ func (s *SnapshotStore) damaged() (ids []string, err error) {
 		if err == nil {
 			err = content.Close()
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // ErrNotExist means Raft just removed it
+		// A missing snapshot is not damaged. Raft deleted it after the snapshots were listed.
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			ids = append(ids, m.ID)
 		}
 	}
 	return ids, nil
 }
 
-// remove deletes damaged snapshots that a newer one has replaced.
+// remove deletes the given damaged snapshots. The caller must have taken a newer snapshot first.
 func (s *SnapshotStore) remove(ids []string) error {
 	for _, id := range ids {
 		err := s.gate.Write(func() error { return os.RemoveAll(filepath.Join(s.Dir, id)) })

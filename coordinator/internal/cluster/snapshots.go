@@ -17,9 +17,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// SnapshotStore stores Raft's snapshot files encrypted with the coordinator's data key. The index,
-// term and voters that Raft writes next to a snapshot are authenticated as associated data.
-// Snapshots sent between replicas are protected by mutual TLS only.
+// SnapshotStore stores Raft's snapshot files, encrypted with the coordinator's data key. A
+// snapshot's metadata (index, term and voters) is not encrypted, but is authenticated as associated
+// data. A snapshot is decrypted before it is sent to another replica, so only mutual TLS protects
+// it in transit.
 type SnapshotStore struct {
 	files        *raft.FileSnapshotStore
 	Dir          string // directory of the snapshot files
@@ -28,7 +29,9 @@ type SnapshotStore struct {
 	logs         raft.LogStore
 	onWriteError func(error) // called when writing a snapshot fails; may be nil
 
-	mu         sync.Mutex      // guards inProgress; stops sweep from removing a new snapshot
+	// mu guards inProgress. It is also held while a snapshot is created, so that the sweep method
+	// does not mistake the new snapshot for an abandoned one.
+	mu         sync.Mutex
 	inProgress map[string]bool // ids of snapshots being written
 }
 
@@ -48,7 +51,8 @@ func (s *SnapshotStore) begin(
 	return sink, nil
 }
 
-// end marks a finished or cancelled snapshot as no longer in progress, and calls sweep.
+// end is called when a snapshot has been completed or cancelled. It removes the snapshot from
+// inProgress and deletes the files of any abandoned snapshots.
 func (s *SnapshotStore) end(id string) error {
 	s.mu.Lock()
 	delete(s.inProgress, id)
@@ -56,8 +60,8 @@ func (s *SnapshotStore) end(id string) error {
 	return s.sweep()
 }
 
-// sweep removes unfinished snapshots, which Raft never deletes. On a full disk they would occupy
-// the last free space.
+// sweep deletes the files of snapshots that were started but abandoned. The raft library never
+// deletes them, so on a nearly full disk they would use up the remaining space.
 func (s *SnapshotStore) sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +73,8 @@ func (s *SnapshotStore) sweep() error {
 		if s.inProgress[strings.TrimSuffix(filepath.Base(path), ".tmp")] {
 			continue
 		}
-		// Truncate first: if Raft still has the file open, deleting it frees no space.
+		// Truncate the snapshot file before deleting it. Raft may still have the file open, and
+		// deleting an open file frees no disk space.
 		_ = os.Truncate(filepath.Join(path, "state.bin"), 0)
 		if err := os.RemoveAll(path); err != nil {
 			return fmt.Errorf("remove unfinished snapshots: %w", err)
@@ -120,7 +125,8 @@ func (s *SnapshotStore) anchor(index, term uint64) error {
 	if err := s.logs.GetLog(index, &l); index <= 1 || err == nil && l.Term == term {
 		return nil
 	} else if err != nil && !errors.Is(err, raft.ErrLogNotFound) && !errors.Is(err, seal.ErrSealed) {
-		// ErrSealed means that the entry is damaged. Such an entry is replaced like a missing one.
+		// Fail only on unexpected errors. An entry that is missing or damaged (ErrSealed) is
+		// replaced by a no-op entry below.
 		return err
 	}
 	if err := s.logs.DeleteRange(0, index-1); err != nil {
@@ -234,7 +240,9 @@ func (s *sealedSink) Close() error {
 		if err == nil {
 			err = s.SnapshotSink.Close()
 		} else {
-			_ = s.SnapshotSink.Cancel() // ignore the error, which would have the same cause as err
+			// The write failed, so cancel the snapshot. An error from Cancel would have the same
+			// cause as err, so it is ignored.
+			_ = s.SnapshotSink.Cancel()
 		}
 		return errors.Join(err, s.store.end(s.ID()))
 	})

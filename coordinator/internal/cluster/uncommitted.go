@@ -10,17 +10,20 @@ import (
 )
 
 // StateOfWholeLog returns the state that results from applying all entries in this replica's log,
-// whether or not they are committed. A replica that starts without a quorum applies nothing after
-// its last snapshot, so this is the only way to back up its later entries. The replica's own state
-// does not change.
+// including uncommitted entries. It does not change the replica's own state. It is used for backups
+// when a majority of the coordinators is down. A replica that restarts in that situation applies
+// nothing after its last snapshot, so its own state lacks the latest changes.
 func (r *Replica) StateOfWholeLog() (*state.State, error) {
 	first, err := r.RaftLog.FirstIndex()
 	if err != nil {
 		return nil, fmt.Errorf("read log: %w", err)
 	}
-	s := r.State() // must follow FirstIndex, or a concurrent snapshot could hide a command
-	// Raft's internal entries do not advance s.Index and may have been compacted into a snapshot,
-	// so do not start before the first entry in the log.
+	// Read the state only after reading the first log index. In the opposite order, a snapshot
+	// taken in between could delete entries that s does not include yet, and the loop would skip
+	// them.
+	s := r.State()
+	// Apply the entries that s does not include yet, but do not start before the first entry in the
+	// log. The entry at s.Index+1 may be an internal Raft entry that was deleted after a snapshot.
 	for i, last := max(first, s.Index+1), r.Raft.LastIndex(); first > 0 && i <= last; i++ {
 		var l raft.Log
 		if err := r.RaftLog.GetLog(i, &l); err != nil {

@@ -19,13 +19,16 @@ type Voter struct {
 }
 
 const (
-	maxPromotionLag = 64 // maximum lag, in entries, at which a new replica is promoted to voter
+	// A new coordinator joins Raft without a vote. It becomes a voter once it is at most
+	// maxPromotionLag log entries behind the leader.
+	maxPromotionLag = 64
 	votersTimeout   = 5 * time.Second
 )
 
-// ReconcileVoters moves the Raft configuration one step closer to the list of coordinators in the
-// state, and reports whether another call is needed. The applied callback must return the index of
-// the last log entry that a coordinator has applied.
+// ReconcileVoters adds, promotes and removes Raft members so that they match the list of
+// coordinators in the replicated state. This can take several steps, so it reports whether it must
+// be called again. The applied callback must return the index of the last log entry that a
+// coordinator has applied.
 func (r *Replica) ReconcileVoters(
 	applied func(state.Coordinator) (uint64, bool),
 ) (pending bool, err error) {
@@ -42,12 +45,15 @@ func (r *Replica) ReconcileVoters(
 		if _, ok := s.Coordinator(name); ok {
 			continue
 		}
-		if name == r.name { // step down, so that the next leader removes this replica
+		// The leader itself has been removed from the federation. Transfer leadership, so that the
+		// next leader removes this replica from Raft.
+		if name == r.name {
 			return true, r.Raft.LeadershipTransfer().Error()
 		}
 		r.log.Info("removing a coordinator from the Raft voters", "voter", name)
-		// Remove the server immediately. Committing the removal may need the vote of the removed
-		// server itself, which can vote only while it still receives messages from this leader.
+		// Remove the coordinator from Raft without delay. Committing this change may require that
+		// coordinator's own acknowledgement, which it can give only while it still receives
+		// messages from this leader.
 		if err := r.Raft.RemoveServer(srv.ID, 0, votersTimeout).Error(); err != nil {
 			return true, fmt.Errorf("remove voter %s: %w", name, err)
 		}
@@ -139,13 +145,16 @@ func (r *Replica) HasUnknownServer(s *state.State) bool {
 	})
 }
 
-// checkApproval rejects a command that admits a coordinator if a removed coordinator with the same
-// name is still in the Raft configuration. The new coordinator has an empty log, so it must not
-// inherit the old one's vote. All other commands are accepted.
+// checkApproval prevents a new coordinator from reusing the name of a removed coordinator too
+// early. It rejects the command that approves the new coordinator while the old one is still in the
+// Raft configuration. Otherwise the new coordinator would inherit the old one's vote, despite
+// having an empty log. All other commands are accepted.
 func (r *Replica) checkApproval(command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil || cmd.GetApproveCoordinator() == nil {
-		return nil // state.Apply rejects commands that cannot be decoded
+		// The command does not approve a coordinator, or it cannot be decoded. In the second case,
+		// state.Apply rejects it later.
+		return nil
 	}
 	name := cmd.GetApproveCoordinator().Name
 	if _, ok := r.State().Coordinator(name); ok {

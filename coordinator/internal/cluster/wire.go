@@ -22,8 +22,12 @@ import (
 )
 
 const (
-	handshakeTimeout = time.Minute          // long, because handshakes queue when all nodes reconnect
-	acceptBackoff    = 5 * time.Millisecond // first delay after a failed accept; doubles up to 1 s
+	// handshakeTimeout is the time limit for a TLS handshake. It is long because handshakes have to
+	// wait for the CPU when all nodes reconnect at once.
+	handshakeTimeout = time.Minute
+	// acceptBackoff is the initial delay after a failure to accept a connection. The delay doubles
+	// with each further failure, up to 1 s.
+	acceptBackoff = 5 * time.Millisecond
 )
 
 // peerBackoff makes gRPC reconnect to a peer quickly, because the peer may only have restarted and
@@ -57,7 +61,8 @@ type Wire struct {
 	// maxHandshakes is the maximum number of concurrent handshakes. At the limit, a new handshake
 	// closes the oldest one, so that stalled clients cannot block the port.
 	maxHandshakes int
-	cpuSlots      chan struct{} // semaphore for handshakes that are using the CPU
+	// cpuSlots is a semaphore that limits how many TLS handshakes use the CPU at once.
+	cpuSlots chan struct{}
 
 	mu      sync.Mutex // guards the fields below
 	conns   map[*trackedConn]bool
@@ -92,13 +97,15 @@ func (w *Wire) accept() {
 		conn, err := w.Listener.Accept()
 		if errors.Is(err, net.ErrClosed) || err != nil && w.isDead() {
 			if !w.isDead() {
-				// The listener was closed externally. Stop the gRPC server, which makes the
-				// coordinator's Run return, rather than keep running without a listener.
+				// Something other than the Wire closed the listener, so the coordinator can no
+				// longer accept connections. Stop the gRPC server, which makes Coordinator.Run
+				// return.
 				_ = w.queues[ProtoGRPC].Close()
 			}
 			return
 		}
-		if err != nil { // for example, too many open files
+		// The error may be temporary, such as too many open files, so retry after a delay.
+		if err != nil {
 			w.Log.Warn("could not accept a connection", "error", err, "again_in", pause)
 			select {
 			case <-time.After(pause):
@@ -140,7 +147,8 @@ func (w *Wire) endHandshake(t *trackedConn) {
 	w.waiting = slices.DeleteFunc(w.waiting, func(o *trackedConn) bool { return o == t })
 }
 
-// handshake completes the TLS handshake and passes the connection to its protocol.
+// handshake completes the TLS handshake of an incoming connection. It then passes the connection to
+// the listener for the protocol that the client selected.
 func (w *Wire) handshake(conn *trackedConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
@@ -158,10 +166,13 @@ func (w *Wire) handshake(conn *trackedConn) {
 	proto := tc.ConnectionState().NegotiatedProtocol
 	id := seal.Identity{Role: seal.RoleNone}
 	if len(tc.ConnectionState().PeerCertificates) > 0 {
-		id, _ = w.Identify(tc.ConnectionState()) // verified in the handshake
+		// The error can be ignored, because the TLS handshake has already verified the certificate.
+		id, _ = w.Identify(tc.ConnectionState())
 	}
 	conn.setPeer(id)
-	if proto != ProtoGRPC { // gRPC checks authorisation per call, not per connection
+	// Check that the caller's role may use this protocol. gRPC connections are exempt, because each
+	// gRPC call is authorised separately.
+	if proto != ProtoGRPC {
 		if !w.Allowed(proto, id.Role) {
 			w.CountRefused()
 			w.Log.Warn("connection rejected: the caller may not use this protocol",
@@ -173,7 +184,8 @@ func (w *Wire) handshake(conn *trackedConn) {
 	w.queues[proto].push(tc)
 }
 
-// track registers a raw connection. After Kill it closes the connection at once.
+// track registers a TCP connection so that Kill can close it. If Kill has already been called,
+// track closes the connection and returns an error.
 func (w *Wire) track(conn net.Conn) (*trackedConn, error) {
 	t := &trackedConn{Conn: conn, wire: w}
 	w.mu.Lock()
@@ -195,9 +207,11 @@ func (w *Wire) isDead() bool {
 // trackedConn is a connection that the Wire tracks until it is closed.
 type trackedConn struct {
 	net.Conn
-	wire      *Wire
-	peer      atomic.Pointer[seal.Identity] // the peer's identity, once it is known
-	announced bool                          // true once NodeConnected was called; guarded by wire.mu
+	wire *Wire
+	peer atomic.Pointer[seal.Identity] // the peer's identity, once it is known
+	// announced is true if this connection was reported to NodeConnected, so that Close must report
+	// the disconnection too. It is guarded by wire.mu.
+	announced bool
 }
 
 // setPeer records the peer's identity. It does nothing for a peer without a certificate.
@@ -210,7 +224,9 @@ func (t *trackedConn) setPeer(id seal.Identity) {
 		return
 	}
 	t.wire.mu.Lock()
-	t.announced = t.wire.conns[t] // false if the connection is already closed
+	// Report the node as connected only if the connection is still open. Otherwise no matching
+	// disconnection would ever be reported.
+	t.announced = t.wire.conns[t]
 	announced := t.announced
 	t.wire.mu.Unlock()
 	if announced {
@@ -218,8 +234,8 @@ func (t *trackedConn) setPeer(id seal.Identity) {
 	}
 }
 
-// Recheck calls check for the identity of each connected peer and closes the connections for which
-// it returns an error.
+// Recheck disconnects peers that are no longer authorised. It calls check with the identity of each
+// connected peer, and closes the connection if check returns an error.
 func (w *Wire) Recheck(check func(seal.Identity) error) {
 	w.mu.Lock()
 	var gone []*trackedConn
@@ -250,7 +266,7 @@ func (t *trackedConn) Close() error {
 	return t.Conn.Close()
 }
 
-// dial opens a raw, tracked connection.
+// dial opens a TCP connection without TLS, and registers it so that Kill can close it.
 func (w *Wire) dial(ctx context.Context, address string) (*trackedConn, error) {
 	if w.isDead() {
 		return nil, net.ErrClosed
@@ -262,11 +278,11 @@ func (w *Wire) dial(ctx context.Context, address string) (*trackedConn, error) {
 	return w.track(conn)
 }
 
-// DialRaw opens a tracked connection without TLS, for use as a gRPC dialer.
+// DialRaw opens a TCP connection without TLS, for use as a gRPC dialer. Kill closes the connection.
 func (w *Wire) DialRaw(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := w.dial(ctx, address)
 	if err != nil {
-		return nil, err // avoid returning a typed nil
+		return nil, err // Return a literal nil. A nil *trackedConn would become a non-nil net.Conn.
 	}
 	return conn, nil
 }
@@ -285,7 +301,9 @@ func (w *Wire) dialTLS(
 	if err := tc.HandshakeContext(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("dial %s at %s: %w", proto, address, err), conn.Close())
 	}
-	if id, err := w.Identify(tc.ConnectionState()); err == nil { // already verified in the handshake
+	// Record which coordinator this connection leads to. The TLS handshake has already verified its
+	// certificate.
+	if id, err := w.Identify(tc.ConnectionState()); err == nil {
 		conn.setPeer(id)
 	}
 	return tc, nil

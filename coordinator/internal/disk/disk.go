@@ -15,11 +15,13 @@ import (
 // ErrKilled is returned by every write after Kill.
 var ErrKilled = errors.New("coordinator was killed")
 
-// Gate controls writes to a coordinator's directory. After Kill has returned, nothing more is
-// written.
+// Gate lets Coordinator.Kill stop all writes to a coordinator's directory, to simulate a power
+// failure. Writes go through Gate.Write, and nothing more is written after Gate.Kill has returned.
 type Gate struct {
 	closed atomic.Bool
-	Writes sync.RWMutex // each write holds the read lock
+	// Writes is read-locked during each write. Kill takes the write lock to wait for the writes in
+	// progress.
+	Writes sync.RWMutex
 }
 
 // Kill rejects all further writes and waits for writes in progress to finish. The effect is like a

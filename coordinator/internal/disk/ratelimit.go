@@ -14,7 +14,7 @@ const errorLogInterval = 10 * time.Second
 // RateLimitedError returns a function that logs an error with the given message, at most once per
 // errorLogInterval.
 func RateLimitedError(log *slog.Logger, text string) func(error) {
-	var last atomic.Int64 // Unix nanoseconds
+	var last atomic.Int64 // time of the last log line, in Unix nanoseconds
 	return func(err error) {
 		now := time.Now().UnixNano()
 		if before := last.Load(); now-before >= int64(errorLogInterval) && last.CompareAndSwap(before, now) {
@@ -29,7 +29,7 @@ const warningLogInterval = time.Minute
 // RateLimitedWarning returns a function that logs a warning at most once a minute, with the number
 // of warnings skipped since the last one.
 func RateLimitedWarning(log *slog.Logger, text string) func(error) {
-	var mu sync.Mutex // guards last and kept
+	var mu sync.Mutex // guards the variables last and kept
 	var last time.Time
 	kept := 0
 	return func(err error) {

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// Shred overwrites and deletes a file, and syncs its directory. Any copies that the file system
-// retains are still encrypted with the data key.
+// Shred overwrites and deletes a file, and syncs its directory. The file system may retain old
+// copies of the content, but these are still encrypted with the coordinator's data key.
 func Shred(path string) error {
 	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
 		return nil

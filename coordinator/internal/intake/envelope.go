@@ -10,14 +10,15 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// spooledEnvelope is a completely received envelope in the spool. Its file is neither modified nor
-// deleted until release is called.
+// spooledEnvelope is a reference to the temporary file of a completely received envelope. The file
+// is neither modified nor deleted until the release method is called.
 type spooledEnvelope struct {
 	spool *spool
 	part  *partialUpload
 }
 
-// hold returns a reference to the envelope, which must have been received completely.
+// hold returns a reference to the uploaded envelope, which protects its file from being changed or
+// deleted until the reference is released. The upload must be complete.
 func (w *spoolWriter) hold() (*spooledEnvelope, error) {
 	w.part.writing.Lock()
 	defer w.part.writing.Unlock()
@@ -39,7 +40,8 @@ func (e *spooledEnvelope) release() {
 
 func (e *spooledEnvelope) size() int64 { return e.part.size }
 
-// SpoolError reports a failure of the disk that holds the spool. The sending node is not at fault.
+// SpoolError reports that an uploaded update could not be read back from its temporary file. The
+// problem is this coordinator's disk, not the node that sent the update.
 type SpoolError struct{ error }
 
 func (e *SpoolError) Error() string { return "read spooled update: " + e.error.Error() }
@@ -52,7 +54,7 @@ func (e *spooledEnvelope) read(f func(io.Reader) error) error {
 	if err != nil {
 		return &SpoolError{err}
 	}
-	defer file.Close() // the file was only read, so the error is irrelevant
+	defer file.Close() // The error from Close is ignored, because nothing was written to the file.
 	r := &envelopeFile{file: file, left: e.size()}
 	err = f(r)
 	if r.err != nil {

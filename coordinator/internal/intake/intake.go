@@ -1,15 +1,16 @@
 // Package intake receives encrypted updates from nodes and verifies them.
 //
 // An upload (upload.go) is streamed straight to the spool (spool.go), a directory of temporary
-// files, so it is not held in memory and can resume after a broken connection. When a slot is free,
-// the envelope is decrypted and checked against its round (verify.go). The result is an Update,
-// whose payload can be read repeatedly until Release is called.
+// files. It is therefore not held in memory and can resume after a broken connection. The complete
+// envelope is then decrypted and checked against its round (verify.go); only a limited number are
+// checked at once. The result is an Update, whose payload can be read repeatedly until Release is
+// called.
 //
 //	u, err := in.Receive(stream, header, node, round, queue)
 //	defer u.Release()
 //	err = u.ReadPayload(add)
 //
-// Package rounds uses this package. It aggregates the updates and proposes the Raft commands.
+// The caller, package rounds, aggregates the updates and commits them through Raft.
 package intake
 
 import (
@@ -27,7 +28,7 @@ import (
 
 // Config configures an Intake.
 type Config struct {
-	Dir  string // the spool directory
+	Dir  string // directory for the temporary files of uploads (the spool)
 	Gate *disk.Gate
 	Keys func() []*seal.EpochKey // returns the keys that can decrypt envelopes
 
@@ -35,8 +36,9 @@ type Config struct {
 	MaxVerifying int   // maximum number of updates verified concurrently
 
 	Progress Progress
-	// Reserve counts an upload towards the node's limit on bytes in transit. It returns an error if
-	// the limit is exceeded.
+	// Reserve is called before an upload is received. It returns an error if the upload would
+	// exceed the limit on how many bytes one node may upload at once. The done function is called
+	// when the upload has been processed.
 	Reserve func(node string, bytes int64) (done func(), err error)
 	// CountBytes is called with the size of each completely received envelope.
 	CountBytes func(bytes int)
@@ -53,10 +55,13 @@ type Progress interface {
 
 // Intake receives the updates of all jobs at one coordinator. It is safe for concurrent use.
 type Intake struct {
-	cfg           Config
-	spool         *spool
-	verifying     Slots        // holds one slot for each update being verified
-	verifiedCount atomic.Int64 // finished verifications; shows that the queue is advancing
+	cfg   Config
+	spool *spool
+	// verifying is a semaphore that limits how many updates are verified concurrently.
+	verifying Slots
+	// verifiedCount is the number of finished verifications. An upload that is waiting to be
+	// verified watches this counter to detect whether the coordinator is making progress.
+	verifiedCount atomic.Int64
 	budget        plaintextBudget
 }
 
@@ -68,7 +73,8 @@ type Round struct {
 	State *state.State // provides the nodes' public keys
 	Job   string
 	Round *state.Round
-	Adder updatecodec.Adder // checks the payload's shape
+	// Adder is used to check that the payload has the size and layout that the round expects.
+	Adder updatecodec.Adder
 }
 
 // Open creates an Intake. It deletes any files that an earlier process left in the spool.
@@ -81,9 +87,10 @@ func Open(cfg Config) (*Intake, error) {
 		budget: plaintextBudget{limit: maxPlaintextBytes}}, nil
 }
 
-// Receive reads the part of a node's upload that follows the header h, and verifies the update. The
-// update waits in the spool until the given queue has a free slot, and holds that slot until
-// Release is called. A *RefusedError means that the node is at fault.
+// Receive reads the rest of a node's upload after the header h, and verifies the update. The queue
+// argument is a semaphore that limits the number of updates in progress. The update stays on disk
+// until it can acquire the semaphore, and holds it until Update.Release is called. A *RefusedError
+// means that the node is at fault.
 func (in *Intake) Receive(
 	stream choirv1.Nodes_UploadServer, h *choirv1.UploadHeader, node string, r Round, queue Slots,
 ) (*Update, error) {
@@ -114,8 +121,9 @@ func (in *Intake) envelopeLimit(adder updatecodec.Adder) int64 {
 	return min(n+n/256, in.cfg.MaxBytes)
 }
 
-// Drop deletes what a node has uploaded for an attempt, so that the upload cannot resume. An Update
-// stays readable until its Release method is called.
+// Drop deletes what a node has uploaded for an attempt, so that the upload cannot resume. If
+// Receive has already returned an Update for the upload, that Update stays readable until its
+// Release method is called.
 func (in *Intake) Drop(id attempt.ID, node string) { in.spool.drop(sender{id, node}) }
 
 // DropAttempt is like Drop but applies to all nodes.

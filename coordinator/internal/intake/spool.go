@@ -22,30 +22,43 @@ import (
 )
 
 const (
-	spoolQuota       = 4 << 30          // bytes; four times the maximum envelope size
-	partialUploadTTL = 15 * time.Minute // a partial upload expires this long after its stream ended
-	slowAfter        = 10 * time.Second // an upload still incomplete after this time counts as slow
-	quotaRetry       = 5 * time.Second  // how long a node waits before a retry if the spool is full
+	// spoolQuota is the maximum total size in bytes of the uploads on disk. It is four times the
+	// maximum size of one envelope.
+	spoolQuota = 4 << 30
+	// partialUploadTTL is how long an interrupted upload is kept on disk so that the node can
+	// resume it.
+	partialUploadTTL = 15 * time.Minute
+	// slowAfter is the time after which an unfinished upload is considered slow. Slow uploads may
+	// be evicted when the disk quota for uploads is used up.
+	slowAfter = 10 * time.Second
+	// quotaRetry is how long a node must wait before retrying when the disk quota for uploads is
+	// used up.
+	quotaRetry = 5 * time.Second
 )
 
-// spool stores envelopes on disk from their first byte until their batch is committed. An upload
-// therefore needs no memory while it arrives and can resume after a broken connection. Spooled
-// updates have no receipt yet, so they are deleted at startup and the nodes resend them.
+// spool stores uploaded envelopes in temporary files until their updates are committed. An upload
+// therefore needs no memory while it arrives, and can resume after a broken connection. The files
+// are deleted at startup. This is safe because the nodes have no receipt for these updates yet and
+// will resend them.
 //
-// Each upload reserves its full size in the quota. Slow uploads are guaranteed only half of the
-// quota, so that they cannot block fast uploads.
+// The total size of the files is limited by a quota, in which each upload reserves its full size
+// when it starts. Slow uploads are guaranteed only half of the quota, so that they cannot block
+// fast uploads.
 type spool struct {
 	*disk.Gate
 	dir   string
-	quota int64 // bytes
+	quota int64 // maximum total size of the uploads, in bytes
 
 	mu       sync.Mutex // guards the fields below and those of each partialUpload
 	partials map[sender][]*partialUpload
-	used     int64           // bytes of the quota in use
-	evicted  map[sender]bool // senders whose upload was evicted for being slow
+	used     int64 // bytes of the quota in use
+	// evicted records the nodes whose upload was deleted for being slow. Their next upload in the
+	// same attempt is treated as slow from the start.
+	evicted map[sender]bool
 }
 
-// sender identifies a node within an attempt.
+// sender identifies the source of an upload: a node, and the attempt for which it uploads an
+// update.
 type sender struct {
 	id   attempt.ID
 	node string
@@ -58,14 +71,22 @@ type partialUpload struct {
 	path           string
 	size, received int64
 	slowFrom       time.Time
-	writer         *spoolWriter // nil while no stream is attached
-	expiry         *time.Timer  // runs while no stream is attached
-	// number of open spooledEnvelopes; while above 0, the file must not change
+	// writer writes the incoming chunks to the file. It is nil while the node has no open stream
+	// for this upload.
+	writer *spoolWriter
+	// expiry deletes an interrupted upload unless the node resumes it in time. It is nil while a
+	// stream is open.
+	expiry *time.Timer
+	// holders is the number of spooledEnvelope values that refer to this upload's file. The file
+	// must not be changed or deleted while any exist.
 	holders int
-	removed bool // if true, the file is deleted once the holders count is 0
+	// removed is true once the upload has been discarded. Its file is deleted as soon as no
+	// spooledEnvelope refers to it.
+	removed bool
 
-	// The writing mutex is held during each write, so that a replaced stream cannot write after its
-	// successor has started. Lock it before spool.mu.
+	// The writing mutex is held during each write to the file. When a node resumes the upload on a
+	// new stream, the mutex ensures that the old stream cannot write after the new one has started.
+	// Lock it before spool.mu.
 	writing sync.Mutex
 }
 
@@ -76,7 +97,9 @@ type spoolWriter struct {
 	file   *os.File
 	offset int64       // file offset of the next chunk
 	stop   func(error) // cancels the stream
-	lost   error       // why the stream was detached from its upload; guarded by spool.mu
+	// lost is set if this stream may no longer write, for example because a newer stream has taken
+	// over the upload. It holds the reason, and is guarded by spool.mu.
+	lost error
 }
 
 func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
@@ -102,8 +125,9 @@ var (
 	errTakenOver = status.Error(codes.Aborted, "upload: another stream has taken over this upload")
 )
 
-// begin starts an upload, or resumes one if the header requests it. The spool calls stop to cancel
-// the stream. The caller must call end on the returned writer.
+// begin starts an upload, or resumes one if the header requests it. The stop callback must cancel
+// the upload's stream; it is called if the upload is evicted or a newer stream takes it over. The
+// caller must call the end method of the returned writer.
 func (s *spool) begin(
 	from sender, h *choirv1.UploadHeader, stop func(error),
 ) (*spoolWriter, error) {
@@ -120,7 +144,9 @@ func (s *spool) begin(
 		p.received = 0
 	}
 	w := &spoolWriter{spool: s, part: p, offset: p.received, stop: stop}
-	p.detach(errTakenOver) // the previous stream's connection may have broken unnoticed
+	// Cancel any earlier stream for this upload. If the node reconnected after a network failure,
+	// its old stream may still appear to be open.
+	p.detach(errTakenOver)
 	p.writer = w
 	w.file, err = osfile.OpenFile(p.path, os.O_RDWR|os.O_CREATE)
 	s.mu.Unlock()
@@ -131,8 +157,9 @@ func (s *spool) begin(
 	return w, nil
 }
 
-// partialFor returns the sender's partial upload of an envelope, creating it if necessary. A new
-// upload replaces the sender's abandoned uploads. s.mu must be held.
+// partialFor returns the sender's existing upload of the envelope with the given digest and size.
+// If there is none to reuse, it deletes the sender's other uploads that have no open stream, and
+// creates a new upload. s.mu must be held.
 func (s *spool) partialFor(
 	from sender, digest string, size int64, resume bool,
 ) (*partialUpload, error) {
@@ -156,10 +183,9 @@ func (s *spool) partialFor(
 	return p, nil
 }
 
-// reserveQuota reports whether an upload fits in the quota. For an upload that is not known to be
-// slow, it makes space if necessary by evicting slow uploads, starting with those that have
-// received the fewest bytes. It evicts only while the slow uploads together use more than half of
-// the quota. s.mu must be held.
+// reserveQuota reports whether a new upload fits in the disk quota. If isSlow is false and space is
+// short, it evicts slow uploads, starting with those that have received the fewest bytes. It stops
+// evicting once the slow uploads use at most half of the quota. s.mu must be held.
 func (s *spool) reserveQuota(size int64, isSlow bool) bool {
 	if !isSlow && s.used+size <= s.quota {
 		return true
@@ -193,7 +219,8 @@ func (s *spool) slow() (slow []*partialUpload, size int64) {
 	return slow, size
 }
 
-// detach cancels the upload's stream or stops its expiry timer, whichever is active.
+// detach cancels the stream that is writing to the upload, if there is one. It also stops the timer
+// that would delete an interrupted upload.
 func (p *partialUpload) detach(why error) {
 	if p.writer != nil {
 		p.writer.lost = why
@@ -217,15 +244,17 @@ func (s *spool) remove(p *partialUpload, why error) {
 	s.free(p)
 }
 
-// free deletes an upload's file if the upload has been removed and has no holders. s.mu must be
-// held.
+// free deletes the file of a discarded upload and returns its space to the quota. It does nothing
+// if the upload has not been discarded, or if a spooledEnvelope still refers to the file. s.mu must
+// be held.
 func (s *spool) free(p *partialUpload) {
 	if !p.removed || p.holders > 0 {
 		return
 	}
 	s.used -= p.size
 	if s.Check() == nil {
-		_ = os.Remove(p.path) // leftover files are deleted at the next startup
+		// A failure is ignored, because the next startup deletes all leftover upload files.
+		_ = os.Remove(p.path)
 	}
 }
 
@@ -282,10 +311,12 @@ func (w *spoolWriter) write(chunk []byte) error {
 	return nil
 }
 
-// end detaches the stream from its upload. If keep is true, a resumable upload stays in the spool
-// until it expires.
+// end is called when an upload stream ends, and normally deletes the upload. If keep is true and
+// the upload is resumable, the upload instead stays on disk for partialUploadTTL.
 func (w *spoolWriter) end(keep bool) {
-	_ = w.file.Close() // spooled data need not be durable
+	// The error from Close is ignored. Uploads need not be durable, because nodes resend
+	// uncommitted updates.
+	_ = w.file.Close()
 	s, p := w.spool, w.part
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,22 +15,29 @@ import (
 // Update is a received update that has passed all checks. It does not hold the decoded vectors; use
 // ReadPayload to read them.
 type Update struct {
-	Node     string
-	Weight   int64
-	Digest   state.Digest
-	Plain    []byte // the cached payload; if nil, each read decrypts the envelope again
+	Node   string
+	Weight int64
+	Digest state.Digest
+	// Plain is the decrypted payload, if it is cached in memory. If it is nil, each read decrypts
+	// the envelope from disk again.
+	Plain    []byte
 	SealedTo func(recipients []string) bool
-	Dropped  chan struct{} // closed if the update is discarded; the node then resends it
+	// Dropped is closed if the coordinator discards the update without committing it. The node must
+	// then resend the update.
+	Dropped chan struct{}
 
 	// The remaining fields are set only in an update returned by Receive.
 	envelope *spooledEnvelope // the encrypted update as received
 	size     int64            // payload size in bytes
 	keys     func() []*seal.EpochKey
-	budget   *plaintextBudget // the memory budget that Plain counts against
-	queue    Slots            // the queue in which the update holds a slot
+	// budget limits the total memory of all cached payloads, including Plain.
+	budget *plaintextBudget
+	// queue is the semaphore that Receive acquired for this update. Release releases it.
+	queue Slots
 }
 
-// HasContent reports whether the update has a payload or an envelope, rather than only a digest.
+// HasContent reports whether the update's payload can be read. It is false for a placeholder that
+// holds only the digest of an update.
 func (u *Update) HasContent() bool { return u.Plain != nil || u.envelope != nil }
 
 // PayloadSize returns the size in bytes of the payload that ReadPayload reads.
@@ -42,8 +49,8 @@ func (u *Update) EnvelopeSize() int64 { return u.envelope.size() }
 // WriteEnvelope writes the envelope as it was received.
 func (u *Update) WriteEnvelope(w io.Writer) error { return u.envelope.copyTo(w) }
 
-// maxPlaintextBytes limits the total size, over all jobs, of the payloads that are cached in memory
-// until their batch is committed. A single payload may use at most an eighth of it.
+// Decrypted payloads are cached in memory until they are committed. maxPlaintextBytes limits the
+// total size of this cache, over all jobs. A single payload may use at most an eighth of the limit.
 const maxPlaintextBytes = 64 << 20
 
 // plaintextBudget tracks the total size of the payloads cached in memory.
@@ -69,8 +76,8 @@ func (b *plaintextBudget) release(size int) {
 	b.used -= int64(size)
 }
 
-// cachingReader returns a PayloadReader that calls the given one and also caches the payload in
-// u.Plain, if the memory budget allows.
+// cachingReader wraps read so that the decrypted payload is also saved in u.Plain. The payload is
+// not saved if that would exceed the memory limit for cached payloads.
 func (u *Update) cachingReader(read PayloadReader) PayloadReader {
 	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
 		u.size = size
@@ -95,8 +102,8 @@ func (u *Update) DropPlaintext() {
 	}
 }
 
-// Release frees the update's cached payload, its spooled envelope and its queue slot. Call it
-// exactly once.
+// Release frees the update's cached payload, its reference to the envelope's file, and its slot in
+// the queue that was passed to Receive. Call it exactly once.
 func (u *Update) Release() {
 	if u.envelope != nil {
 		u.DropPlaintext()
