@@ -34,7 +34,8 @@ func (j *Job) Notes() (notes []string) {
 	if r := j.Closed(j.Trained); len(curve) == 0 && r != nil && r.Masks != nil && r.Masks.Blind {
 		trend = stopping.Unmeasured
 	}
-	longer := fmt.Sprintf("continue training with choir job continue %s --rounds %d", j.Name,
+	// Keep this wording. It is part of the JSON output that compat/shop.sh compares.
+	longer := fmt.Sprintf("train on with choir job continue %s --rounds %d", j.Name,
 		max(len(curve)+1, 10))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
 	switch {

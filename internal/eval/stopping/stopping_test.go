@@ -132,7 +132,7 @@ func TestNoteNamesMetricsAndFix(t *testing.T) {
 		curve = append(curve, point(r, 100, .5+float64(r)/32, 1-float64(r)/32))
 	}
 	trend, evidence := TrendOf(labelTask, curve)
-	const want = "still improving: AUC went from 0.688 in round 6 to 0.750 in round 8; go on"
+	const want = "still improving: AUC went from 0.6875 in round 6 to 0.7500 in round 8; go on"
 	if note := trend.Note(evidence, "go on"); !strings.HasSuffix(note, want) {
 		t.Errorf("%q, want %q", note, want)
 	}

@@ -70,7 +70,11 @@ func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) 
 	case abs(lateLoss)/2 > abs(topLoss) && top-late > abs(top)/20:
 		return Diverging, loss.describeChange(curve[at], curve[n-1])
 	case late-top > share(abs(top), minImprovingGain) && record >= n-window && lateLoss > topLoss:
-		return Improving, first.describeChange(curve[at], curve[record])
+		// This text is part of the JSON output of released versions, which compat/shop.sh compares.
+		// It therefore keeps four decimals.
+		from, to := curve[at], curve[record]
+		return Improving, fmt.Sprintf("%s went from %.4f in round %d to %.4f in round %d", first.title,
+			float64(first.value(from))/1e6, from.Round, float64(first.value(to))/1e6, to.Round)
 	}
 	return Settled, ""
 }
