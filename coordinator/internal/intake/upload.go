@@ -32,8 +32,9 @@ type upload struct {
 	node   string
 }
 
-// take writes the envelope to the spool, waits for a slot in the given queue and for a verification
-// slot, and then verifies the envelope.
+// take receives a node's encrypted update (its envelope) and stores it in the spool, the temporary
+// storage for uploads. It then waits for a free slot in the given queue, and verifies the envelope.
+// The queue limits how many verified updates the coordinator keeps at once.
 func (u *upload) take(
 	queue Slots, verify func(*spooledEnvelope) (*Update, error),
 ) (*Update, error) {
@@ -71,7 +72,8 @@ func (u *upload) progress(done int64) *choirv1.Progress {
 		Done: uint64(done), Total: u.header.Size}
 }
 
-// receive writes the rest of the envelope to the spool and acknowledges each chunk.
+// receive reads the remaining chunks of the upload and writes them to temporary storage through w.
+// It acknowledges each chunk to the node.
 func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 	if u.header.Resume {
 		offset := &choirv1.UploadReply_Offset{Offset: uint64(w.offset)}
@@ -105,9 +107,10 @@ func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 	return nil
 }
 
-// acquireSlot blocks until it gets a slot in p. While blocked, it periodically notifies the node
-// that the update is still queued. It does so only while the queue is advancing, because the node
-// should switch to another coordinator if this one is stuck.
+// acquireSlot blocks until it has acquired the semaphore p. In the meantime, it periodically
+// notifies the node that its update is still queued. It sends a notice only if this coordinator has
+// verified other updates since the previous notice. If the coordinator is stuck, the node therefore
+// gets no notices and switches to another coordinator.
 func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 	tick := time.NewTicker(queuedNoticeInterval)
 	defer tick.Stop()
@@ -120,7 +123,9 @@ func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 		case <-tick.C:
 		}
 		now := u.intake.verifiedCount.Load()
-		if now == before || len(u.header.Envelope) == 0 { // older nodes do not support wait notices
+		// Send no notice if the queue has not advanced. Also send none to an older node, which does
+		// not support these notices. Such a node leaves the Envelope field of the header empty.
+		if now == before || len(u.header.Envelope) == 0 {
 			continue
 		}
 		before = now
@@ -132,8 +137,8 @@ func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
 	}
 }
 
-// open waits for a verification slot and verifies the envelope. The returned update holds a
-// reference to the envelope.
+// open verifies a fully received envelope. Only a limited number of verifications run at once, so
+// it may have to wait first. The returned update holds a reference to the stored envelope.
 func (u *upload) open(
 	ctx context.Context, w *spoolWriter, resumed bool, verify func(*spooledEnvelope) (*Update, error),
 ) (verified *Update, err error) {
@@ -186,7 +191,9 @@ func newTimedUpload(
 ) *timedUpload {
 	p := &timedUpload{messages: make(chan received), timeout: within}
 	go func() {
-		var last, spare []byte // a chunk's buffer is reused once the caller takes the next chunk
+		// Two buffers are used in turn. A chunk's buffer is reused once the caller has taken the
+		// next chunk.
+		var last, spare []byte
 		for bytes > 0 {
 			m := &choirv1.UploadRequest{Body: &choirv1.UploadRequest_Chunk{Chunk: spare[:0]}}
 			err := stream.RecvMsg(m)

@@ -16,7 +16,7 @@ import (
 
 // RefusedError reports that a node's update was rejected as invalid. Resending it will not help.
 type RefusedError struct {
-	Reason        string // one of the audit package's incident reasons
+	Reason        string // Reason is the kind of incident, such as audit.ReasonSignature.
 	Err           error  // the error that is returned to the node
 	First, Second []byte // digests of the two updates, if the node sent conflicting ones
 }
@@ -38,8 +38,9 @@ type openedUpdate struct {
 	invalid error // non-nil if the payload is invalid and must not be aggregated
 }
 
-// ReadEnvelope decrypts an envelope from a stored batch, passes its payload to read, and verifies
-// it. It returns the update's node and digest.
+// ReadEnvelope decrypts and verifies one envelope from a stored batch of updates. It passes the
+// decrypted payload to the read callback. It returns the name of the node that sent the update, and
+// the update's digest.
 func ReadEnvelope(
 	s *state.State, keys []*seal.EpochKey, envelope io.Reader, size int64, read PayloadReader,
 ) (node string, digest state.Digest, err error) {
@@ -50,8 +51,9 @@ func ReadEnvelope(
 	return u.payload.Node, u.signed.Digest, nil
 }
 
-// openEnvelope decrypts an envelope, passes its payload to read, and verifies both of its
-// signatures against the key of the node named in the payload.
+// openEnvelope decrypts an envelope and passes the payload to the read callback. The payload names
+// the node that sent it. openEnvelope verifies the update's two signatures with that node's public
+// key.
 func openEnvelope(
 	s *state.State, keys []*seal.EpochKey, envelope io.Reader, size int64, read PayloadReader,
 ) (u openedUpdate, err error) {

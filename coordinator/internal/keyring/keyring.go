@@ -26,8 +26,8 @@ const (
 )
 
 // Keyring holds this coordinator's epoch keys, newest last. The newest key has been announced to
-// nodes or is about to be, while rounds may still use the older keys. Each key is stored in its own
-// file, encrypted with the data key.
+// nodes or is about to be. Older keys are kept because rounds may still use them. Each key is
+// stored in its own file, encrypted with the key that protects the coordinator's data on disk.
 type Keyring struct {
 	gate *disk.Gate
 	dir  string
@@ -97,8 +97,8 @@ func (r *Keyring) Path(epoch uint64) string {
 
 func epochAssociatedData(epoch uint64) []byte { return fmt.Appendf(nil, "epoch|%d", epoch) }
 
-// read reads a key file. It returns a nil key if the file was being shredded when the coordinator
-// crashed, and finishes deleting that file.
+// read reads a key file. Keys are destroyed by overwriting the file with zeros and then deleting
+// it, so a crash can leave a file of zeros behind. read deletes such a file and returns a nil key.
 func (r *Keyring) read(path string) (*seal.EpochKey, error) {
 	text := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(path), epochPrefix), epochSuffix)
 	epoch, err := strconv.ParseUint(text, 10, 64)
@@ -125,8 +125,9 @@ func (r *Keyring) write(k *seal.EpochKey) error {
 	})
 }
 
-// Rotate creates the next key. Epoch numbers are based on Unix time in seconds, so a new
-// coordinator never reuses an epoch of a removed coordinator with the same name.
+// Rotate creates the next epoch key. The key's number (its epoch) is based on the Unix time in
+// seconds. If a coordinator is removed and a new one takes its name, the new coordinator therefore
+// does not reuse the old one's key numbers.
 func (r *Keyring) Rotate() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

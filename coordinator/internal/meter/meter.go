@@ -26,8 +26,10 @@ type Meter struct {
 
 // Counter counts the traffic of one job in bytes. Calling Add on a nil Counter does nothing.
 type Counter struct {
-	up, down     atomic.Uint64
-	peerReadings map[string]*choirv1.TrafficReading // latest reading by coordinator name
+	up, down atomic.Uint64
+	// peerReadings holds the latest byte counts that the other coordinators have reported for the
+	// job, keyed by coordinator name.
+	peerReadings map[string]*choirv1.TrafficReading
 }
 
 // New returns a meter for the named coordinator. The function s must return the current replicated
@@ -36,8 +38,8 @@ func New(name string, s func() *state.State) *Meter {
 	return &Meter{name: name, process: rand.Uint64(), state: s, byJob: map[string]*Counter{}}
 }
 
-// Of returns the counter for a job. It returns nil if the job does not exist or the federation's
-// protocol version does not support traffic readings.
+// Of returns the traffic counter of a job. It returns nil if the job does not exist, or if the
+// federation's protocol version is too old to record traffic.
 func (m *Meter) Of(job string) *Counter {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,7 +63,8 @@ func (c *Counter) Add(up, down int) {
 	}
 }
 
-// LocalReading returns this coordinator's reading for a job, or nil if the job has no counter.
+// LocalReading returns the byte counts that this coordinator has measured for a job. It returns nil
+// if the job has no traffic counter.
 func (m *Meter) LocalReading(job string) *choirv1.TrafficReading {
 	c := m.Of(job)
 	if c == nil {
@@ -71,8 +74,8 @@ func (m *Meter) LocalReading(job string) *choirv1.TrafficReading {
 		Up: c.up.Load(), Down: c.down.Load()}
 }
 
-// RecordPeers stores the readings for a job that other coordinators included in their replies, and
-// returns the number of readings.
+// RecordPeers stores the byte counts for a job that the other coordinators included in their
+// replies. It returns the number of replies that contained such counts.
 func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceReply) (n int) {
 	c := m.Of(job)
 	if c == nil {
@@ -81,7 +84,9 @@ func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceRepl
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, reply := range replies {
-		if r := reply.Traffic; r != nil { // copy the known fields, as a Raft command must have no others
+		// Copy the byte counts field by field. They will become part of a Raft command, which must
+		// not contain protobuf fields that are unknown to this version of choir.
+		if r := reply.Traffic; r != nil {
 			c.peerReadings[name] = &choirv1.TrafficReading{Coordinator: name, Process: r.Process,
 				Applied: r.Applied, Up: r.Up, Down: r.Down}
 			n++
@@ -90,7 +95,7 @@ func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceRepl
 	return n
 }
 
-// Readings returns the latest reading of each coordinator for a job.
+// Readings returns the latest byte counts that each coordinator has measured for a job.
 func (m *Meter) Readings(job string) []*choirv1.TrafficReading {
 	c, own := m.Of(job), m.LocalReading(job)
 	if c == nil || own == nil {

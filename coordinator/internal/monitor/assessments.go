@@ -9,9 +9,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Assessments caches the last assessment of each model's live metrics. These assessments are the
-// most expensive part of an overview, and they rarely change, because a node reports a new metric
-// at most once a day. The cache is safe for concurrent use.
+// Assessments caches the result of analysing each model's live metrics (see livequality.Assess).
+// This analysis is the most expensive part of the overview that choir status shows. Its result
+// rarely changes, because a node reports a new metric at most once a day. The cache is safe for
+// concurrent use.
 type Assessments struct {
 	seed    maphash.Seed
 	byModel sync.Map // maps a model name to its cachedAssessment

@@ -32,7 +32,8 @@ func whyNoReports(n Node) string {
 // reasonCounts counts the nodes that report no metrics, by reason.
 type reasonCounts map[string]int
 
-// String lists the most common reasons. It returns "" if there are none.
+// String lists the most common reasons why nodes report no metrics, with the number of nodes for
+// each reason. It returns "" if there are no such nodes.
 func (t reasonCounts) String() string {
 	const maxShown = 4
 	reasons := slices.SortedFunc(maps.Keys(t),

@@ -43,8 +43,9 @@ func MissingCanaryCounts(nodes []Node) string {
 	return withheld.String()
 }
 
-// countWithholding examines the selected nodes that serve predictions. It returns the number of
-// nodes that withhold their metrics, by reason, and the number of nodes that do not.
+// countWithholding counts how many of the selected nodes withhold their serving metrics, grouped by
+// reason. The second result is the number of selected nodes that do not withhold them. Revoked
+// nodes and nodes that serve no predictions are ignored.
 func countWithholding(
 	nodes []Node, selected func(node string) bool,
 ) (withheld reasonCounts, others int) {
@@ -61,8 +62,9 @@ func countWithholding(
 	return withheld, others
 }
 
-// checkCanary raises an alert for a canary that cannot be evaluated or has waited too long for a
-// decision. If several canaries followed each other, the wait is measured from the first of them.
+// checkCanary raises an alert if a canary release cannot be evaluated, or if no operator has
+// promoted it or rolled it back in time. If several canaries were released in a row, the time is
+// measured from the first canary.
 func (a *assessor) checkCanary(r state.Release) {
 	if !r.IsCanary() || r.Deleted {
 		return

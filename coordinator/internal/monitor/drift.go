@@ -14,13 +14,16 @@ import (
 
 // drift collects the nodes' drift reports for one column.
 type drift struct {
-	nodes, models     []string
-	descriptionCounts map[string]int // number of reports with each description
+	nodes, models []string
+	// descriptionCounts maps each description of the drift to the number of reports that contain
+	// it.
+	descriptionCounts map[string]int
 	job               string
 }
 
-// checkColumns raises one alert for each column that has drifted since a release, or whose values
-// on some nodes are far from a job's statistics.
+// checkColumns raises one alert for each column with suspicious values. Either the column has
+// drifted since the model was released, or its values on some nodes are far from the statistics
+// that a job computed over all nodes.
 func (a *assessor) checkColumns() {
 	byColumn := map[string]*drift{}
 	note := func(n Node, column, model, job, how string) {
@@ -54,14 +57,15 @@ func (a *assessor) checkColumns() {
 	a.addDrifts(byColumn)
 }
 
-// outlierAlertDays is the duration of the alert for a column whose values on one node are far from
-// those of the federation. If nobody has corrected the data after this many days, the difference is
-// assumed to be real, and only the job's status still mentions it.
+// outlierAlertDays is the number of days for which an alert is shown when a column's values on one
+// node are far from those of the federation. If nobody has corrected the data by then, the
+// difference is assumed to be real. It is then shown only in the job's status.
 const outlierAlertDays = 30
 
-// watchedJobs returns the jobs whose columns are monitored, as a map from job name to model name. A
-// job is monitored if it has not ended or if it made its model's newest release. Masked and private
-// jobs are omitted, as are models about which nodes must not report metrics.
+// watchedJobs returns the jobs for which outlier columns raise an alert, as a map from job name to
+// model name. These are the unfinished jobs, and the jobs that produced their model's newest
+// release. Masked and private jobs are omitted. So is any job whose model the nodes must not report
+// metrics about.
 func (a *assessor) watchedJobs() map[string]string {
 	models := map[string]string{}
 	for name, j := range a.State.Jobs {

@@ -12,8 +12,8 @@ import (
 )
 
 // checkExcluded raises alerts for nodes that are eligible for a running job but do not participate
-// in it. A node's reason for declining may reveal something about its rows, so an alert includes
-// the reason only if the node's metrics may be shown too.
+// in it. A node's reason for declining may reveal something about its rows. An alert therefore
+// omits the reason if the job is masked or private, or if the node reports no metrics.
 func (a *assessor) checkExcluded(j *state.Job, model string) {
 	o, found := a.Outlooks[j.Name], nodeProblems{}
 	for _, d := range o.Excluded {
@@ -50,9 +50,10 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 		j.SmallestSet()))
 }
 
-// checkNeverStarted raises an alert for offline nodes that a running job could use but that have
-// never trained. A job with a goal invites only a sample of its nodes, so a node may simply not
-// have been chosen. For such a job, only nodes that have never connected are reported.
+// checkNeverStarted raises an alert for offline nodes that have never trained, although they are
+// eligible for a running job. A job with a goal invites only a sample of its nodes, so a node may
+// never have trained simply because it was not chosen. For such a job, the alert covers only nodes
+// that have never connected.
 func (a *assessor) checkNeverStarted() {
 	if a.isStarting() {
 		return
@@ -69,7 +70,9 @@ func (a *assessor) checkNeverStarted() {
 			return a.State.Nodes[n.Name].May(spec) && (spec.Goal == 0 || n.LastContactMs == 0)
 		}
 		away := !n.Present && !n.Resting && a.since(n.LastContactMs) > startGrace
-		silent := a.offlineFor(n) > weekend // such a node already has an offline alert
+		// A node that has been offline for this long already has an offline alert, and needs no
+		// second alert.
+		silent := a.offlineFor(n) > weekend
 		if n.NeverTrained && away && !silent && slices.ContainsFunc(specs, misses) {
 			found.add(n, nodeProblem{kind: overview.Excluded,
 				text: "not running, and has missed every training round since enrolment",

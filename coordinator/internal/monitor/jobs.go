@@ -22,9 +22,9 @@ const (
 	quickRetry    = 5 * time.Minute
 )
 
-// checkJob raises the alerts for a job: at most one each about its progress, its pending update and
-// its schema, plus alerts about the nodes that it excludes. A job that a person has paused, stopped
-// or halted raises no alerts.
+// checkJob raises the alerts for a job. There is at most one alert each about the job's progress, a
+// pending change to its settings, and its schema. Further alerts list the nodes that the job
+// excludes. A job that a person has paused, stopped or halted raises no alerts.
 func (a *assessor) checkJob(j *state.Job) {
 	s, spec := a.State, j.MustSpec()
 	if j.IsQuery() {
@@ -95,9 +95,10 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 }
 
-// A column raises an alert if too many rows have values that the job's schema does not cover: at
-// least minUncoveredRows rows, and at least 1 in uncoveredOneIn of all rows. A person must then add
-// the new categories to the schema, because nodes never send category names.
+// An alert is raised if too many values of a column are not covered by the job's schema, for
+// example because they are new categories. The values must occur in at least minUncoveredRows rows,
+// and in at least 1 in uncoveredOneIn of all rows. A person must then add the new categories to the
+// schema, because nodes never send category names.
 const minUncoveredRows, uncoveredOneIn = 30, 100
 
 // describeUncovered describes the rows and values that a job's schema does not cover, for the
@@ -128,18 +129,23 @@ func (a *assessor) reasonSuffix(j *state.Job) string {
 	return ""
 }
 
-// dueSince returns the time, in Unix milliseconds, at which a job should have produced its next
-// evaluated model. During the job's first run, it returns the time of the last round instead.
-// Resuming or continuing the job resets this time. It returns 0 if the time is unknown.
+// dueSince returns the time from which a job's delay is measured for the "overdue" alert, in Unix
+// milliseconds. Normally this is when the job's oldest uncompleted run was due. The first run has
+// no due time, so the time of its latest round is used instead. If a person has resumed or
+// continued the job more recently, dueSince returns the time of that action. It returns 0 if the
+// time is unknown.
 func (a *assessor) dueSince(j *state.Job) int64 {
 	moved := a.Dates.progressed[j.Name]
-	if moved > 0 { // only the day is known, so assume the end of that day
+	// The audit log records only the day of the latest round, so assume that the round closed at
+	// the end of that day.
+	if moved > 0 {
 		moved += day.Milliseconds() - moved%day.Milliseconds()
 	}
 	return max(cmp.Or(a.State.Owed(j), moved), a.Dates.resumed[j.Name])
 }
 
-// isSuperseded reports whether another job has taken over an ended job's model.
+// isSuperseded reports whether another job for the same model was started or resumed after job j.
+// Alerts about how j ended are then no longer relevant.
 func (a *assessor) isSuperseded(j *state.Job, model string) bool {
 	began := a.Dates.resumed[j.Name]
 	for name, other := range a.State.Jobs {

@@ -16,18 +16,23 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// modelView holds a model's overview and the data that it is computed from.
+// modelView holds one model's entry in the status overview, and the data from which that entry is
+// computed.
 type modelView struct {
 	*choirv1.ModelOverview
-	release      state.Release // has version 0 if the model has no release
-	job          *state.Job    // the job for the next release, or else for the last one; may be nil
-	series       []livequality.NodeReport
-	unreported   reasonCounts // nodes that should serve the model but report no metrics
+	// release is the model's current release. Its version is 0 if the model has no release.
+	release state.Release
+	// job is the job that will produce the model's next release. If there is no such job, it is the
+	// job that produced the last release. It may be nil.
+	job    *state.Job
+	series []livequality.NodeReport
+	// unreported counts the nodes that should serve the model but report no metrics, by reason.
+	unreported   reasonCounts
 	degradations []livequality.Degradation
 }
 
-// isUnmeasured reports whether all live metrics were measured on earlier releases than the current
-// one.
+// isUnmeasured reports whether the model has live metrics only for earlier releases, and none yet
+// for its current release.
 func (v *modelView) isUnmeasured() bool { return v.LiveRelease > 0 && v.LiveRelease < v.Release }
 
 // models returns an overview of each model that has a release or an unfinished job, and raises the
@@ -99,7 +104,8 @@ func (a *assessor) modelViews() map[string]*modelView {
 	return views
 }
 
-// metricOf returns the primary metric of a release's task, with no value set.
+// metricOf returns a description (key and title) of the primary metric for a release's prediction
+// task. The metric's value is not set.
 func metricOf(r state.Release) *choirv1.Figure {
 	f := r.Task().Figures()[0]
 	return &choirv1.Figure{Key: f.Key, Title: f.Title, Lower: f.Lower}
@@ -121,8 +127,9 @@ func validationMetric(r state.Release) *choirv1.Figure {
 	return metric
 }
 
-// addNode counts a node in the view of each model that it should serve, and adds the node's live
-// metrics to these views.
+// addNode adds one node to the per-model summaries in views. For each model that the node should
+// serve, it records whether the node serves the current release, and collects the node's live
+// metrics.
 func (a *assessor) addNode(n Node, views map[string]*modelView) {
 	reported := n.Condition.GetModels()
 	for _, m := range reported {
@@ -161,14 +168,16 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 	}
 }
 
-// isRecent reports whether a node's report from the given day is still current. A day later than
-// tomorrow is rejected: it comes from a clock that is ahead, and such a report would never expire.
+// isRecent reports whether a node's report from the given day is recent enough to be used. It
+// returns false for a day later than tomorrow. Such a date means that the node's clock is ahead,
+// and the report would otherwise stay in use for too long.
 func (a *assessor) isRecent(day uint32) bool {
 	today := livequality.DayOf(a.Now)
 	return day <= today+1 && day+livequality.RecentDays > today
 }
 
-// addLiveQuality adds the live metrics to v. It modifies nothing but v.
+// addLiveQuality adds a model's live metrics to its summary v. It modifies only v, so it can run
+// concurrently for different models.
 func (a *assessor) addLiveQuality(v *modelView) {
 	if v.Release == 0 {
 		v.Blind = noRelease
@@ -196,8 +205,9 @@ func (a *assessor) addLiveQuality(v *modelView) {
 	}
 }
 
-// releasesSince returns the releases published since a time in Unix milliseconds, oldest first. The
-// list starts with the release that was current at that time, but holds at most the newest 200.
+// releasesSince returns a model's releases since a time in Unix milliseconds, oldest first. The
+// list includes the release that was current at that time. If there are more than 200 releases,
+// only the newest 200 are returned.
 func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.ReleasePoint) {
 	const limit = 200
 	for _, r := range slices.Backward(a.State.Releases[model]) {

@@ -34,16 +34,19 @@ const (
 	maxNamedNodes = 20
 )
 
-// Facts holds the inputs from which an overview is computed.
+// Facts holds the inputs from which Assess computes the status overview.
 type Facts struct {
-	State       *state.State
-	Dates       Dates
-	Now         time.Time
-	Started     time.Time // when this coordinator started
-	Replicas    []*choirv1.ReplicaStatus
-	Nodes       []Node                    // nodes that are not revoked, sorted by name
-	Assessments *Assessments              // cache shared with earlier overviews
-	Outlooks    map[string]rounds.Outlook // one for each running job, by job name
+	State    *state.State
+	Dates    Dates
+	Now      time.Time
+	Started  time.Time // when this coordinator started
+	Replicas []*choirv1.ReplicaStatus
+	// Nodes lists the nodes that are not revoked, sorted by name.
+	Nodes []Node
+	// Assessments caches the analysis of live metrics from one call to Assess to the next.
+	Assessments *Assessments
+	// Outlooks describes when each running job trains next and what blocks it, keyed by job name.
+	Outlooks map[string]rounds.Outlook
 	// WhyWaits describes what a running job is waiting for. It may query other coordinators.
 	WhyWaits func(*state.Job) string
 }
@@ -58,7 +61,8 @@ type Node struct {
 	NeverTrained bool
 }
 
-// Report holds the overview and the details for individual nodes.
+// Report is the result of Assess. It holds the status overview, and each node's health report and
+// alerts.
 type Report struct {
 	Overview *choirv1.Overview
 	nodes    []Node
@@ -71,15 +75,15 @@ type finding struct {
 	nodes []string
 }
 
-// assessor holds the inputs of an overview and the alerts raised so far.
+// assessor holds the working state of one call to Assess: its inputs and the alerts raised so far.
 type assessor struct {
 	Facts
 	findings  []finding
 	protected map[release]bool // cached results of isProtected
 }
 
-// Assess computes the overview. It modifies the conditions in facts.Nodes, removing any data that
-// must not be shown.
+// Assess computes the overview that choir status shows. It modifies the nodes' health reports
+// (Condition) in facts.Nodes, removing any data that the privacy rules do not allow to be shown.
 func Assess(facts Facts) *Report {
 	a := &assessor{Facts: facts, protected: map[release]bool{}}
 	out := &choirv1.Overview{Cluster: a.State.Cluster, TimeMs: a.Now.UnixMilli()}
@@ -109,12 +113,12 @@ func Assess(facts Facts) *Report {
 	return &Report{Overview: out, nodes: a.Nodes, findings: a.findings}
 }
 
-// Nodes returns the nodes that are not revoked, sorted by name. Their conditions are redacted and
-// safe to show.
+// Nodes returns the nodes that are not revoked, sorted by name. Protected data has been removed
+// from their health reports, so the reports are safe to show.
 func (r *Report) Nodes() []Node { return r.nodes }
 
-// Node returns a node's redacted condition and the alerts that affect the node. The condition is
-// nil if the node has reported none or is revoked.
+// Node returns a node's health report, with protected data removed, and the alerts that affect the
+// node. The report is nil if the node has sent none or is revoked.
 func (r *Report) Node(name string) (reported *choirv1.Condition, concerns []*choirv1.Concern) {
 	if i := slices.IndexFunc(r.nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
 		reported = r.nodes[i].Condition

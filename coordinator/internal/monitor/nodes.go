@@ -34,8 +34,12 @@ const (
 // nodeProblem describes a problem with a node. Nodes with the same problem share one alert.
 type nodeProblem struct {
 	kind, model, job string
-	text, fix        string // an alert reads "NODES: " followed by the text field
-	worse            bool   // the node rejects a release as worse than its current one
+	// The text field describes the problem, and follows the names of the affected nodes in the
+	// alert. The fix field describes how to solve the problem.
+	text, fix string
+	// worse is true if the node has rejected a release because it performs worse than the node's
+	// current release.
+	worse bool
 }
 
 // nodeProblems maps each problem to the sorted names of the nodes that have it.
@@ -53,7 +57,9 @@ func (a *assessor) checkNodes() {
 	var longest time.Duration
 	for _, n := range a.Nodes {
 		a.checkFiles(n, found)
-		if d := a.offlineFor(n); d > weekend { // the node's last report is too old for the checks below
+		// A node that has been offline for this long gets an offline alert. Its last report is
+		// outdated, so skip the remaining checks.
+		if d := a.offlineFor(n); d > weekend {
 			silent, longest = append(silent, n.Name), max(longest, d)
 			continue
 		}
@@ -66,9 +72,9 @@ func (a *assessor) checkNodes() {
 				fix:  "check the node's clock and disk; the node's log shows why the renewal fails"})
 		}
 	}
-	// A node keeps an older release if that release performs better on its rows. This needs no
-	// alert as long as only a minority of the nodes do so. If the older release becomes outdated,
-	// their live metrics will show it.
+	// A node rejects a new release if its current release performs better on its own rows. Drop
+	// this alert if fewer than half of the nodes are affected. If their older release becomes
+	// outdated, their live metrics will show it.
 	maps.DeleteFunc(found, func(t nodeProblem, nodes []string) bool {
 		return t.worse && 2*len(nodes) < len(a.Nodes)
 	})
@@ -76,9 +82,10 @@ func (a *assessor) checkNodes() {
 	a.addNodeProblems(found)
 }
 
-// offlineFor returns the time since a node last contacted a coordinator. It returns 0 if the node
-// has announced a pause outside its training hours and is not yet overdue from that pause. If no
-// contact was ever recorded, the node is assumed to have enrolled just before its token expired.
+// offlineFor returns the time since a node last contacted a coordinator. A node may announce that
+// it is pausing until its next training hours. offlineFor then returns 0 until half a day after the
+// announced end of the pause. If the node has never made contact, the time is measured from the
+// expiry of its join token or from this coordinator's start, whichever is later.
 func (a *assessor) offlineFor(n Node) time.Duration {
 	if n.LastContactMs == 0 {
 		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))
@@ -125,8 +132,9 @@ func (a *assessor) checkFiles(n Node, found nodeProblems) {
 	}
 }
 
-// checkImports checks a node's imports as of its last contact, because an offline node cannot
-// report newer ones.
+// checkImports adds a problem to found for each table whose last import was rejected or whose
+// imports have stopped. Whether an import is overdue is evaluated at the time of the node's last
+// contact, because an offline node cannot report newer imports.
 func (a *assessor) checkImports(n Node, found nodeProblems) {
 	for _, t := range n.Condition.GetTables() {
 		switch {
@@ -143,9 +151,12 @@ func (a *assessor) checkImports(n Node, found nodeProblems) {
 	}
 }
 
-// isRefused reports whether a rejected import should raise an alert. There are two exceptions. One
-// is a file that was merely imported twice in one night. The other is an old rejection after which
-// rows have arrived in other ways, because there may never be another import to clear the alert.
+// isRefused reports whether a table's last import was rejected and should raise an alert. Two kinds
+// of rejection raise no alert:
+//
+//   - The file was rejected only because it had already been imported within the previous 12 hours.
+//   - The rejection is old, and the table has since received rows by other means. There may never
+//     be another import that would clear the alert.
 func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 	repeated := t.Refusal == string(importlog.ImportedBefore) &&
 		t.RefusedMs-t.ImportedMs < (day/2).Milliseconds()
@@ -156,7 +167,9 @@ func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 func (a *assessor) checkRollout(n Node, found nodeProblems) {
 	why := reasonpb.Trouble(n.Report)
 	if why != nil && (why.Is(reasons.SawFork) || why.Sentence() == n.Report.Damage) {
-		return // checkFiles has already raised this alert
+		// The node's problem is a fork or a damaged file, and checkFiles has already raised an
+		// alert for it.
+		return
 	}
 	for _, u := range n.Uptake {
 		if u.State != rollout.Blocked {
@@ -167,7 +180,9 @@ func (a *assessor) checkRollout(n Node, found nodeProblems) {
 			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason),
 			fix:  "fix the cause; " + nodeStatusHint}
 		missed := a.firstAfter(u.Model, u.Version, meant)
-		// one worse result may be random; wait for a second release
+		// The node may have rejected the release because it performed worse on the node's rows. One
+		// such result may be random, so raise an alert only once the node has also missed a later
+		// release.
 		if reasonpb.Of(u).Is(reasons.DoesWorse) {
 			missed = a.firstAfter(u.Model, missed.Version, meant)
 			one.worse = true
@@ -183,8 +198,9 @@ func (a *assessor) checkRollout(n Node, found nodeProblems) {
 	}
 }
 
-// addNodeProblems raises an alert for each of the most common problems of each kind, and one
-// summary alert for the remaining problems of that kind.
+// addNodeProblems turns the nodes' problems into alerts. For each kind of problem, the
+// maxAlertsPerKind most common problems get their own alerts. The remaining problems of that kind
+// share one summary alert.
 func (a *assessor) addNodeProblems(found nodeProblems) {
 	byCount := slices.SortedFunc(maps.Keys(found), func(x, y nodeProblem) int {
 		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text))

@@ -10,12 +10,12 @@ import (
 )
 
 // Live metrics are exact, so reporting them would defeat secure aggregation and differential
-// privacy. The coordinator's response to a poll therefore instructs a node when not to send them.
-// The overview applies the same rules to the metrics that it already has, because these may have
-// been sent before a rule took effect.
+// privacy. When a node polls, the coordinator's response therefore specifies which metrics the node
+// must not send. The status overview applies the same rules to the metrics that it has already
+// received, because a node may have sent them before a rule took effect.
 
-// WhyNoMetrics describes the officer's decision that forbids all metrics about the nodes' rows. It
-// returns "" if there is no such decision.
+// WhyNoMetrics returns the reason why nodes must not report any metrics about their rows: a privacy
+// officer has capped epsilon or requires secure aggregation. It returns "" if neither applies.
 func WhyNoMetrics(s *state.State) string {
 	switch {
 	case s.Policy.Epsilon != "":
@@ -38,8 +38,9 @@ func whyProtected(s *state.State, r state.Release) string {
 	return ""
 }
 
-// isProtected reports whether a node that holds the given version of a model must not report
-// metrics about the model. Version 0 means that the node holds no release.
+// isProtected reports whether a node must not send metrics about a model, because a masked or
+// private job may have produced the model's newest release or the node's own release. The held
+// argument is the version that the node has installed, or 0 if it has none.
 func isProtected(s *state.State, model string, held uint64) bool {
 	newest, ok := s.Newest(model)
 	if !ok || whyProtected(s, newest) != "" {
@@ -53,7 +54,8 @@ func isProtected(s *state.State, model string, held uint64) bool {
 }
 
 // ProtectedModels returns the sorted names of the models about which a node must not report
-// metrics. It considers the releases that the node holds and those that are offered to it.
+// metrics. It checks the releases that the node has installed (held) and the releases that it is
+// about to be sent (offered).
 func ProtectedModels(
 	s *state.State, held map[string]uint64, offered []*choirv1.ReleaseRef,
 ) (models []string) {
@@ -71,8 +73,8 @@ func ProtectedModels(
 	return slices.Compact(models)
 }
 
-// redact removes any data from a node's condition that the node would not send under the current
-// rules.
+// redact removes from a node's health report any data that the current privacy rules would not
+// allow the node to send.
 func (a *assessor) redact(n Node) {
 	c := n.Condition
 	if c == nil {
@@ -82,7 +84,8 @@ func (a *assessor) redact(n Node) {
 	for _, m := range n.Report.GetModels() {
 		held[m.Model] = m.Version
 		if m.VerifiedOnly && c.Withheld == "" {
-			// Use the text that nodes send, because reasons are counted by their text.
+			// This text must match the reason that a node with protected rows sends itself. Nodes
+			// are grouped by the text of their reason when they are counted.
 			c.Withheld = "its rows are protected"
 		}
 	}

@@ -18,12 +18,14 @@ const addValidationRows = "import more rows on the nodes, so that their validati
 
 // stall describes why a running job cannot start a round or publish a release.
 type stall struct {
-	text, fix string // the text field is shown after the job's name
+	// The text field describes the problem, and follows the job's name in the alert. The fix field
+	// describes how to solve the problem.
+	text, fix string
 	nodes     []string
 }
 
-// stallOf returns the reason why a job is stalled. It returns nil if the job is making progress, or
-// is idle after a run that was evaluated.
+// stallOf returns the reason why a running job cannot start a round or publish a release. It
+// returns nil if the job is making progress, or if it is simply waiting for its next run.
 func (a *assessor) stallOf(j *state.Job) *stall {
 	o := a.Outlooks[j.Name]
 	switch {
@@ -37,7 +39,8 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	case a.State.WhySetsUnfit(j) != "":
 		return &stall{text: "cannot start a round: " + a.State.WhySetsUnfit(j),
 			fix: "run choir job regroup " + j.Name + ", which first explains what regrouping would reveal"}
-	// Only a recurring job waits for budget. Any other job ends when its budget is spent.
+	// A spent privacy budget stalls only a recurring job, which waits until budget is available
+	// again. Any other job ends instead.
 	case o.Budget != "" && j.MustSpec().EveryMs > 0:
 		return &stall{text: "cannot start a round: " + o.Budget,
 			fix: "wait until the days with no budget left have dropped out of the job's window of recent " +
@@ -45,7 +48,7 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	case j.Wakes == 0:
 		return a.tooFewNodes(j)
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
-		return nil // a run with the updated settings is about to start
+		return nil // The job is not stalled, because a run with its changed settings is about to start.
 	case a.isOnHold(j):
 		_, reason := a.State.Result(j)
 		return &stall{text: "cannot start a run: " + reason, fix: "fix the cause" + thenRun(j)}
@@ -63,8 +66,8 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	return nil
 }
 
-// tooFewNodes returns a stall if too few nodes are available for the job's current run, and nil
-// otherwise.
+// tooFewNodes describes the problem and its fix if too few nodes are available for the job's
+// current run. Otherwise it returns nil.
 func (a *assessor) tooFewNodes(j *state.Job) *stall {
 	o := a.Outlooks[j.Name]
 	if o.Available >= o.Needed {
@@ -92,8 +95,8 @@ func (a *assessor) tooFewNodes(j *state.Job) *stall {
 	return a.unlessStarting(&stall{text, fix, o.Missing})
 }
 
-// unlessStarting normally returns s. It returns nil if this coordinator has just started, and the
-// missing nodes may therefore be about to connect.
+// unlessStarting suppresses an alert about missing nodes just after this coordinator has started,
+// because those nodes may be about to connect. It returns nil in that case, and s otherwise.
 func (a *assessor) unlessStarting(s *stall) *stall {
 	awaited := func(n Node) bool {
 		_, missing := slices.BinarySearch(s.nodes, n.Name)
@@ -107,13 +110,17 @@ func (a *assessor) unlessStarting(s *stall) *stall {
 
 func (a *assessor) isStarting() bool { return a.Now.Sub(a.Started) < startGrace }
 
-// isRunDue reports whether a scheduled run is due. No run is due directly after a trial.
+// isRunDue reports whether a recurring job's next regular run is due. A trial is an extra run, so
+// no regular run is due directly after it.
 func (a *assessor) isRunDue(j *state.Job) bool { return j.Ending.Owed <= a.Now.UnixMilli() }
 
-// isOnHold reports whether the currently served release prevents an idle job from training. Such a
-// job skips its run, records a reason, and postpones its wake-up time (Wakes) past the time when
-// the run was due. The reason must be checked too, because Wakes is also postponed after a failed
-// run, after a run whose release was held back, and by an update of a private job.
+// isOnHold reports whether a recurring job is skipping its runs because of a problem with the
+// served release. When a job skips a run, it records the reason OnHold and moves its wake-up time
+// (Wakes) past the time when the run was due.
+//
+// A postponed wake-up time alone is not enough evidence. It is also postponed after a failed run,
+// after a run whose release was withheld, and when a private job's settings change. isOnHold
+// therefore checks the recorded reason too.
 func (a *assessor) isOnHold(j *state.Job) bool {
 	e := j.Ending
 	skipped := e.Owed > 0 && j.Wakes > max(e.Owed, a.Now.UnixMilli()) && e.Failed+e.Held == 0 &&
@@ -121,10 +128,12 @@ func (a *assessor) isOnHold(j *state.Job) bool {
 	return skipped || a.State.HeldByRecall(j)
 }
 
-// wasNotEvaluated reports whether a run's model was not released because it had no metric, as
-// opposed to a metric that was too poor.
+// wasNotEvaluated reports whether the job's last run published no release because no validation
+// metric could be computed. It returns false if the metric was computed but was too poor.
 func (a *assessor) wasNotEvaluated(j *state.Job) bool {
-	if j.Served.IsZero() { // if nothing is served yet, such a run makes a release but withholds it
+	// There is no served release to compare with. In this case, a run without a validation metric
+	// still creates a release, but the release is withheld from the nodes.
+	if j.Served.IsZero() {
 		made, ok := a.State.Made(j)
 		return ok && made.Withheld() != ""
 	}
@@ -137,10 +146,13 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 	return len(metrics) == 0 || metrics[0] == task.Unknown
 }
 
-// thenRun returns the closing words for an alert whose fix takes effect only with the job's next
-// run.
+// thenRun returns the last part of an alert's fix, for a fix that takes effect only in the job's
+// next run. The text explains how to start that run now or, if that is impossible, that the alert
+// will clear with the next run.
 func thenRun(j *state.Job) string {
-	if j.Approved != "" || j.Declared().Guarded() { // such a job cannot run ahead of schedule
+	// An operator cannot start an early run of a job that is masked, private or approved by an
+	// officer.
+	if j.Approved != "" || j.Declared().Guarded() {
 		return "; the alert clears with the job's next run"
 	}
 	return "; then run choir job continue " + j.Name

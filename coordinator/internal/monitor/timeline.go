@@ -12,10 +12,13 @@ import (
 // times are derived from the audit log. The log has a timestamp only for each day and for each
 // action by a person, so a time may be too early by up to a day.
 type Dates struct {
-	releases   map[release]int64
-	progressed map[string]int64 // by job: the time of the latest round in its first run
-	resumed    map[string]int64 // by job: when a person last started or resumed it
-	ended      map[string]int64 // by job: when it ended
+	releases map[release]int64
+	// progressed holds the time of each job's latest closed round, keyed by job name. It is used
+	// only during a job's first run.
+	progressed map[string]int64
+	// resumed holds the time when a person last started or resumed each job, keyed by job name.
+	resumed map[string]int64
+	ended   map[string]int64 // ended holds the time when each job ended, keyed by job name.
 }
 
 type release struct {
@@ -25,7 +28,9 @@ type release struct {
 
 // releaseTime returns the time when a release was made, or 0 if it is unknown.
 func (d Dates) releaseTime(r state.Release) int64 {
-	if r.From == 0 && r.Time > 0 { // in a rollback, Time is that of the original release
+	// Use r.Time unless the release is a rollback (From is set). A rollback carries the Time of the
+	// release that it restores, so its own time must come from the audit log.
+	if r.From == 0 && r.Time > 0 {
 		return r.Time
 	}
 	return d.releases[release{r.Model, r.Version}]
@@ -34,14 +39,17 @@ func (d Dates) releaseTime(r state.Release) int64 {
 // Timeline derives [Dates] from the audit log incrementally, reading each record only once. It is
 // safe for concurrent use.
 type Timeline struct {
-	mu    sync.Mutex // guards the fields below
-	read  uint64     // number of records read so far
-	now   int64      // latest timestamp in the records read
-	dates Dates      // a map is never modified once it has been returned to a caller
+	mu   sync.Mutex // guards the fields below
+	read uint64     // number of audit records read so far
+	now  int64      // latest timestamp in the audit records read so far
+	// dates holds the current result. Callers share its maps, so the maps are copied before they
+	// are updated.
+	dates Dates
 }
 
-// Dates returns the dates as of state s. If an earlier call passed a newer state, it returns the
-// dates as of that state.
+// Dates returns the times of the events in the audit log of state s. The Timeline never moves
+// backwards: if an earlier call passed a newer state, the result also covers the events of that
+// newer state.
 func (c *Timeline) Dates(s *state.State) Dates {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,15 +59,16 @@ func (c *Timeline) Dates(s *state.State) Dates {
 	d := c.dates
 	c.dates = Dates{cloneTimes(d.releases), cloneTimes(d.progressed), cloneTimes(d.resumed),
 		cloneTimes(d.ended)}
-	// whether to decode round records; they are numerous and matter only in a first run
+	// The audit log contains many records of closed rounds. Their times are needed only while a job
+	// is in its first run, so decode them only if there is such a job.
 	rounds := false
 	for _, j := range s.Jobs {
 		rounds = rounds || !j.Ended() && s.Owed(j) == 0
 	}
 	for ; c.read < s.Log.Size(); c.read++ {
 		raw := s.Log.Record(c.read)
-		// Byte 0 of a record is its version and byte 1 is its kind. Both are below 128, so each
-		// takes one byte.
+		// Read the audit record's kind without decoding the whole record. A record starts with its
+		// version and its kind. Both are varints below 128, so the kind is always the second byte.
 		switch kind := audit.Kind(raw[1]); kind {
 		case audit.KindDated, audit.KindActed, audit.KindReleased, audit.KindJobSubmitted,
 			audit.KindJobControlled, audit.KindDecision, audit.KindJobEnded, audit.KindRoundClosed:

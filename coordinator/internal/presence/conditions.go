@@ -22,12 +22,16 @@ import (
 // missing condition on demand from the coordinator that the node polled last.
 
 const (
-	conditionPageBytes = 1 << 20 // a response to a peer ends once it reaches this size
-	conditionPageNodes = 2048    // maximum number of nodes in one request
-	// firstConditionTimeout is how long a node may poll without sending its first condition.
+	// A response to another coordinator's request for health reports ends once it reaches this
+	// size.
+	conditionPageBytes = 1 << 20
+	// This is the maximum number of nodes whose health reports one request may ask for.
+	conditionPageNodes = 2048
+	// firstConditionTimeout is how long a node may keep polling after it has reconnected without
+	// sending a health report. After that, its stored report is cleared.
 	firstConditionTimeout = 4 * MaxPoll
-	// A stored condition is stale if the node keeps calling for longer than maxUnconfirmedAge but
-	// no poll sends or confirms the condition. This happens when the node has switched to a
+	// A node's stored health report is ignored if the node has kept calling for maxUnconfirmedAge
+	// without sending or confirming the report. This happens when the node has switched to a
 	// coordinator that runs an older version of choir.
 	maxUnconfirmedAge = time.Hour
 )
@@ -35,7 +39,7 @@ const (
 // Condition is a node's sanitised, encoded health report, which covers its machine, imports and
 // served models. It is immutable. The zero value means that there is no report.
 type Condition struct {
-	digest  uint64 // 0 only in the zero Condition
+	digest  uint64 // digest identifies the report. It is 0 only if there is no report.
 	encoded []byte
 }
 
@@ -44,9 +48,9 @@ func conditionOf(encoded []byte) Condition {
 	return Condition{binary.BigEndian.Uint64(sum[:]) | 1, encoded}
 }
 
-// sanitizedCondition sanitises a condition received from another coordinator, whose version may
-// have looser limits. It keeps the digest of the original encoding, which that coordinator uses to
-// identify the condition.
+// sanitizedCondition sanitises a node's health report that was received from another coordinator.
+// That coordinator may run a version of choir with looser limits. The result keeps the digest of
+// the original bytes, because the other coordinator identifies the report by that digest.
 func sanitizedCondition(encoded []byte) Condition {
 	c := conditionOf(encoded)
 	if reported := c.Decode(); reported != nil {
@@ -61,8 +65,8 @@ func encodeSanitized(reported *choirv1.Condition) []byte {
 	return encoded
 }
 
-// Decode returns a decoded copy of the condition that the caller may modify. It returns nil for the
-// zero Condition.
+// Decode returns a decoded copy of the health report, which the caller may modify. It returns nil
+// if there is no report.
 func (c Condition) Decode() *choirv1.Condition {
 	out := &choirv1.Condition{}
 	if c.digest == 0 || proto.Unmarshal(c.encoded, out) != nil {
@@ -71,24 +75,28 @@ func (c Condition) Decode() *choirv1.Condition {
 	return out
 }
 
-// conditionRef identifies the version of a node's condition that a coordinator holds.
+// conditionRef refers to a node's health report without containing it. It gives the report's
+// digest, its age and the coordinator that stores it.
 type conditionRef struct {
 	digest uint64
-	ago    time.Duration // time since a poll sent or confirmed the condition; 0 if none did
-	at     string        // name of the coordinator; empty for this coordinator
+	// ago is the time since the node last sent or confirmed the report in a poll. It is 0 if the
+	// node never has.
+	ago time.Duration
+	// at is the name of the coordinator that stores the report, or empty for this coordinator.
+	at string
 }
 
 func (h conditionRef) isNewer(than conditionRef) bool {
 	return h.ago > 0 && (than.ago == 0 || h.ago < than.ago)
 }
 
-// NoteCondition records the condition in a node's poll. Call it before NoteReport. Both methods
-// ignore a poll that the node has cancelled.
+// NoteCondition records the health report (Condition) in a node's poll. Call it before NoteReport.
+// Both methods ignore a poll that the node has cancelled.
 //
-// A poll may lack a condition: a node does not resend it on the same connection, and sends none
-// before it has received its first reply. After a node reconnects or changes version, it must send
-// a condition within firstConditionTimeout. Otherwise it is assumed to have been downgraded, and
-// its condition is cleared.
+// A poll may contain no health report. A node does not resend a report on the same connection, and
+// sends none before it has received its first reply. After a node reconnects or changes its version
+// of choir, it must send a report within firstConditionTimeout. Otherwise the node is assumed to
+// have been downgraded, and its stored report is cleared.
 func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.PollRequest) {
 	var reported Condition
 	if req.Condition != nil {
@@ -119,8 +127,9 @@ func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.
 	r.condition, r.confirmed, r.reconnected, r.awaited = reported, now, false, time.Time{}
 }
 
-// LocalConditions returns the conditions of the given nodes, for a peer that has requested them.
-// The result is limited to one page, so it may cover only the first of these nodes.
+// LocalConditions returns the health reports of the given nodes, in response to a request from
+// another coordinator. The size of the result is limited, so it may omit nodes from the end of the
+// list.
 func (p *Tracker) LocalConditions(nodes []string) (page []*choirv1.NodeCondition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,8 +147,9 @@ func (p *Tracker) LocalConditions(nodes []string) (page []*choirv1.NodeCondition
 	return page
 }
 
-// Conditions returns the latest condition of each node in the given fleet, except for revoked
-// nodes. If a coordinator stops responding during the call, an older condition is used instead.
+// Conditions returns the latest health report of each node in the given fleet, except for revoked
+// nodes. It fetches missing reports from the other coordinators. If a coordinator does not respond,
+// an older cached report is used instead.
 func (p *Tracker) Conditions(
 	ctx context.Context, s *state.State, fleet Statuses,
 ) map[string]Condition {
@@ -161,8 +171,9 @@ func (p *Tracker) Conditions(
 	return all
 }
 
-// cachedConditions returns the latest conditions that are available without an RPC. The second
-// result maps each other coordinator to the nodes whose newer conditions must be fetched from it.
+// cachedConditions returns the latest health report of each node that is available locally. The
+// second result lists the nodes for which another coordinator has a newer report, keyed by that
+// coordinator's name.
 func (p *Tracker) cachedConditions(
 	s *state.State, fleet Statuses,
 ) (all map[string]Condition, lacking map[string][]string) {

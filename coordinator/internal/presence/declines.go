@@ -22,7 +22,8 @@ import (
 const (
 	maxText  = 200 // maximum length of a text from a node, in bytes
 	maxCause = 320 // maximum size of a reason code with its arguments, in bytes
-	// MaxDeclines is the maximum number of declines in one poll or in one response to a peer.
+	// MaxDeclines is the maximum number of declined tasks that are reported in one poll from a
+	// node, or in one response to another coordinator.
 	MaxDeclines = 64
 )
 
@@ -32,7 +33,7 @@ const (
 type Declines struct {
 	mu      sync.Mutex // guards the fields below
 	jobs    map[string]map[string]decline
-	changed chan struct{} // closed at the next decline
+	changed chan struct{} // closed when a node next declines a task
 }
 
 func newDeclines() Declines {
@@ -40,10 +41,14 @@ func newDeclines() Declines {
 }
 
 type decline struct {
-	id          attempt.ID
-	reason      *reasons.Reason
-	unmasked    bool // the node has already helped to unmask this round
-	consecutive int  // number of the job's tasks declined in a row, including this one
+	id     attempt.ID
+	reason *reasons.Reason
+	// unmasked is true if the node declined because it has already helped to unmask a sum of the
+	// same round.
+	unmasked bool
+	// consecutive is the number of this job's tasks that the node has declined in a row, including
+	// this task.
+	consecutive int
 }
 
 // Note records the tasks that a node has declined. It ignores jobs that have ended.
@@ -100,7 +105,8 @@ func (d *Declines) unmasked(key attempt.ID) (nodes []string) {
 	return nodes
 }
 
-// reasons lists up to MaxDeclines declines of an attempt, sorted by node name.
+// reasons lists the nodes that declined an attempt, with their reasons, sorted by node name. It
+// returns at most MaxDeclines entries.
 func (d *Declines) reasons(key attempt.ID) (out []*choirv1.NodeDecline) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -119,8 +125,9 @@ func NodeDecline(node string, why *reasons.Reason) *choirv1.NodeDecline {
 	return d
 }
 
-// sanitize returns a node's reason in a form that is safe to print and store. It ignores the
-// structured form of the reason (cause) if that is too large or not printable.
+// sanitize makes a reason that a node has sent safe to print and store. A reason arrives both as
+// text (sentence) and as a code with arguments (cause). The code is ignored if it is too large or
+// not printable.
 func sanitize(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	if proto.Size(cause) > maxCause || !isPrintable(cause) {
 		cause = nil
@@ -150,7 +157,8 @@ func printable(text string) string {
 }
 
 // Declined returns the nodes that declined an attempt at any coordinator, with their reasons. Each
-// peer sends at most MaxDeclines reasons; the reason is nil for its remaining nodes.
+// of the other coordinators sends at most MaxDeclines reasons. If more nodes declined there, the
+// additional nodes are included with a nil reason.
 func (p *Tracker) Declined(
 	ctx context.Context, s *state.State, id attempt.ID,
 ) map[string]*reasons.Reason {
@@ -186,7 +194,8 @@ func (p *Tracker) WhyDeclined(
 		&choirv1.PresenceRequest{Declined: id.Key()}) {
 		all = append(all, reply.Declined...)
 	}
-	nodes, why := map[string][]string{}, map[string]*reasons.Reason{} // keyed by reason text
+	// Group the nodes by the text of their reason, which is the key of both maps.
+	nodes, why := map[string][]string{}, map[string]*reasons.Reason{}
 	for _, d := range all {
 		reason := sanitize(d.Reason, d.Cause)
 		if text := reason.String(); !slices.Contains(nodes[text], d.Node) {

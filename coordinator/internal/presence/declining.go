@@ -8,8 +8,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// minConsecutiveDeclines is the number of consecutive declines after which a node counts as not
-// participating in a job. Fewer declines are common in normal operation.
+// minConsecutiveDeclines is the number of tasks that a node must decline in a row before it is
+// considered not to participate in a job. Declining fewer tasks is common in normal operation.
 const minConsecutiveDeclines = 3
 
 // Declining counts the nodes that are connected to this coordinator but participate in none of the
@@ -17,11 +17,14 @@ const minConsecutiveDeclines = 3
 // it cannot, or if it has declined the job's last three tasks. Declining does not contact other
 // coordinators.
 func (p *Tracker) Declining(s *state.State) int {
-	refused := p.Declines.persistent(s) // job names, keyed by node
+	// refused maps each node to the names of the jobs in which it does not participate.
+	refused := p.Declines.persistent(s)
 	p.mu.Lock()
 	for node, r := range p.nodes {
 		for job, why := range r.unfit {
-			if !why.Spent && !why.Preparing { // neither is a fault: budgets run out, and preparing ends
+			// Ignore a node that has spent its privacy budget or is still preparing the job's text
+			// encoder. Both situations are normal and need no fix.
+			if !why.Spent && !why.Preparing {
 				refused[node] = append(refused[node], job)
 			}
 		}
@@ -51,9 +54,9 @@ func (p *Tracker) Declining(s *state.State) int {
 	return len(wanted)
 }
 
-// persistent returns, for each node, the jobs for which the node has declined its last
-// minConsecutiveDeclines tasks. An invitation to an attempt that is still open does not end such a
-// series of declines.
+// persistent returns the jobs whose tasks each node keeps declining, keyed by node. A job is listed
+// if the node has declined its last minConsecutiveDeclines tasks. An attempt that is still open is
+// ignored, because the node may not have responded to it yet.
 func (d *Declines) persistent(s *state.State) map[string][]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -82,8 +85,8 @@ func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	return 1
 }
 
-// isLatest reports whether the declined attempt is the latest one that invited the node. It ignores
-// the attempt given as the last argument.
+// isLatest reports whether the node has received no invitation to job j since it declined the task
+// d. An invitation to the attempt given as the last argument is ignored.
 func (d decline) isLatest(j *state.Job, node string, but attempt.ID) bool {
 	for _, r := range slices.Backward(j.Rounds) {
 		if id := idOf(j, r); id == d.id {

@@ -10,11 +10,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Limits on the number of outlier columns kept from a node's report, and on the number of outlier
-// nodes in a job's status.
+// An outlier column is a column whose values on one node differ greatly from a job's statistics.
+// These constants limit how many such columns are kept from a node's report, and how many affected
+// nodes are listed in a job's status.
 const maxOutlierColumns, maxOddNodes = 16, 64
 
-// sanitizeOutliers returns a copy of bounded size that is safe to print.
+// sanitizeOutliers returns a copy of the outlier columns that a node has reported. The copy is
+// limited in size and safe to print.
 func sanitizeOutliers(reported []*choirv1.OddColumn) (clean []*choirv1.OddColumn) {
 	for _, c := range reported[:min(len(reported), maxOutlierColumns)] {
 		clean = append(clean, &choirv1.OddColumn{Job: printable(c.GetJob()),
@@ -44,13 +46,14 @@ func (p *Tracker) OutlierNodes(
 	}
 	parsed, err := schemas.ParseSchema(schema)
 	if err != nil {
-		return nil // no node can have trained a job with an invalid schema
+		return nil // No node can have trained with an invalid schema, so there are no outliers to report.
 	}
 	return all.outliers(j.Name, parsed)
 }
 
-// outliers returns the nodes that report outlier columns for a job. It keeps only numeric columns
-// of the schema and removes duplicates.
+// outliers returns the nodes that report columns whose values differ greatly from a job's
+// statistics. It ignores duplicate reports, and reports about anything other than a numeric column
+// of the schema.
 func (s Statuses) outliers(job string, schema *schemas.Schema) (nodes []*choirv1.OddNode) {
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		node, reported := &choirv1.OddNode{Node: name}, sanitizeOutliers(s[name].Report.GetOddColumns())

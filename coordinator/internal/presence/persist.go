@@ -15,13 +15,15 @@ import (
 
 const (
 	seenFile     = "seen"      // encrypted file with the time of each node's last call
-	reportsFile  = "reports"   // encrypted file with each node's report
-	saveInterval = time.Minute // how often the two files are written
+	reportsFile  = "reports"   // encrypted file with each node's latest status report
+	saveInterval = time.Minute // how often seenFile and reportsFile are written
 )
 
-// SaveLoop saves the nodes' last-seen times, reports and conditions periodically, and once more
-// when ctx is cancelled. Without the saved times, the first few nodes to call after all
-// coordinators have restarted would look like the whole fleet.
+// SaveLoop periodically saves each node's last-seen time, status report and health report. It saves
+// them once more when ctx is cancelled.
+//
+// A round waits for a fraction of the recently seen nodes. If all coordinators restarted without
+// the saved times, the first few nodes to call would be mistaken for the whole fleet.
 func (p *Tracker) SaveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause.For(ctx, saveInterval)
@@ -48,8 +50,8 @@ func (p *Tracker) save(name string, v any) error {
 	return p.cfg.Gate.Write(func() error { return p.file(name).WriteJSON(v) })
 }
 
-// Load reads the files written by Save and SaveLoop. It only logs a warning for a damaged file,
-// because the nodes will call again.
+// Load reads the files written by Save and SaveLoop. A damaged file causes only a warning, because
+// the nodes send the same information again when they next call.
 func (p *Tracker) Load() {
 	times, reports := map[string]time.Time{}, map[string]savedReport{}
 	if err := cmp.Or(p.load(seenFile, &times), p.load(reportsFile, &reports)); err != nil {
@@ -83,8 +85,8 @@ func (p *Tracker) lastSeenTimes(now time.Time) map[string]time.Time {
 	return out
 }
 
-// restoreLastSeen loads the last-seen times saved by an earlier process. These nodes count as
-// absent until they call.
+// restoreLastSeen loads the nodes' last-seen times that were saved before the coordinator
+// restarted. The restored nodes are treated as offline until they call again.
 func (p *Tracker) restoreLastSeen(times map[string]time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,10 +98,11 @@ func (p *Tracker) restoreLastSeen(times map[string]time.Time) {
 
 // savedReport is the stored form of what a node reported in its last poll.
 type savedReport struct {
-	Protocol  uint32
-	Expires   int64
-	Report    *choirv1.NodeReport `json:",omitempty"`
-	Confirmed time.Time           `json:",omitzero"` // see record.confirmed
+	Protocol uint32
+	Expires  int64
+	Report   *choirv1.NodeReport `json:",omitempty"`
+	// Confirmed is when the node last sent or confirmed its health report.
+	Confirmed time.Time `json:",omitzero"`
 }
 
 func (p *Tracker) reports() map[string]savedReport {

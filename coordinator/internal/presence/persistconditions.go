@@ -9,17 +9,17 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Nodes resend their conditions after a coordinator restarts, so the conditions file matters only
-// for nodes that are offline. It may therefore be out of date: the larger the file, the less often
-// it is written.
+// Nodes resend their health reports after a coordinator restarts, so the saved reports matter only
+// for nodes that are offline. The file of reports is therefore allowed to be out of date. To limit
+// disk writes, a larger file is written less often.
 const (
 	conditionsFile      = "conditions"
 	savedBytesPerMinute = 64 << 10
 	maxSaveInterval     = 3 * time.Hour
 )
 
-// saveConditions writes the conditions file if a condition has changed and the save interval has
-// elapsed. If the final argument is true, it ignores the interval.
+// saveConditions writes the nodes' health reports to disk if a report has changed and the save
+// interval has elapsed. If the final argument is true, it does not wait for the interval.
 func (p *Tracker) saveConditions(final bool) error {
 	changed := p.conditionsToSave(final)
 	if changed == nil {
@@ -37,7 +37,8 @@ func (p *Tracker) saveConditions(final bool) error {
 	return err
 }
 
-// conditionsToSave returns all conditions, or nil if no write is due.
+// conditionsToSave returns the health reports of all nodes. It returns nil if no report has
+// changed, or if it is too early to save them again.
 func (p *Tracker) conditionsToSave(final bool) *choirv1.PresenceReply {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,8 +56,8 @@ func (p *Tracker) conditionsToSave(final bool) *choirv1.PresenceReply {
 	return all
 }
 
-// loadConditions loads the conditions saved by an earlier process. Call it after restoreLastSeen,
-// which adds the nodes.
+// loadConditions loads the nodes' health reports that were saved before the coordinator restarted.
+// Call it after restoreLastSeen, which adds the nodes to the tracker.
 func (p *Tracker) loadConditions() error {
 	saved := &choirv1.PresenceReply{}
 	plain, _, err := p.file(conditionsFile).Read()

@@ -13,9 +13,12 @@ import (
 
 // taskProgress is a node's progress on its latest task, as seen by this coordinator.
 type taskProgress struct {
-	last     *choirv1.Progress // nil before the first task; replaced, never modified in place
+	// last is the latest known progress, or nil before the node's first task. Callers share the
+	// message, so it is replaced rather than modified.
+	last     *choirv1.Progress
 	advanced time.Time
-	received uint64 // highest number of update bytes received by this coordinator
+	// received is the furthest byte offset of the node's upload that this coordinator has received.
+	received uint64
 }
 
 // begin resets the progress if key names a different attempt than the last one.
@@ -35,8 +38,10 @@ func (t *taskProgress) set(p *choirv1.Progress, advanced bool, now time.Time) {
 	}
 }
 
-// recordPoll records the progress that a node reports in a poll. A node that reports computing
-// always counts as advancing. Upload progress is measured by the receiving coordinator instead.
+// recordPoll records the progress that a node reports in a poll. If the node reports that it is
+// computing, it is always treated as making progress. The byte count that it reports for an upload
+// does not count as progress, because the coordinator that receives the upload measures that
+// itself.
 func (t *taskProgress) recordPoll(p *choirv1.Progress, now time.Time) {
 	t.begin(p.Key, now)
 	switch same := p.Stage == t.last.Stage; p.Stage {
@@ -70,8 +75,8 @@ func (p *Tracker) NoteReceived(node string, upload *choirv1.Progress) {
 	t.received = max(t.received, upload.Done)
 }
 
-// NoteWait records that this coordinator is delaying an upload. The delay does not count as the
-// node stalling.
+// NoteWait records that this coordinator is making a node's upload wait. The node is not at fault,
+// so it is treated as making progress.
 func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
 	now := p.cfg.Now()
 	p.mu.Lock()
@@ -85,10 +90,12 @@ func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
 // maxSlowNodes is the maximum number of slow nodes listed in a job's status.
 const maxSlowNodes = 16
 
-// Slow lists the nodes that an attempt is still waiting for, least advanced first and at most
-// maxSlowNodes of them. It also returns their total number. The open argument is how long the
-// attempt has been open. The silent argument lists the invited nodes that have not responded; Slow
-// modifies that slice.
+// Slow lists the nodes that an attempt is still waiting for, starting with the node that has made
+// the least progress. The list has at most maxSlowNodes entries, and the second result is the total
+// number of such nodes.
+//
+// The open argument is how long the attempt has been open. The silent argument lists the invited
+// nodes that have not responded; Slow modifies that slice.
 func (p *Tracker) Slow(
 	ctx context.Context, s *state.State, id attempt.ID, open time.Duration, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {
@@ -96,7 +103,8 @@ func (p *Tracker) Slow(
 	for _, node := range slices.DeleteFunc(silent, p.Declines.DeclinedFunc(s, id, view.declined)) {
 		one := view.nodes[node]
 		reported := &choirv1.SlowNode{Node: node, Away: one.Left && !one.Resting}
-		// ignore progress from an earlier attempt of this job
+		// Show the node's progress on this attempt or on another job. Progress on an earlier
+		// attempt of this job is outdated and is omitted.
 		if at := attempt.Of(one.Progress.GetKey()); at.Job != id.Job || at == id {
 			reported.Progress, reported.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}

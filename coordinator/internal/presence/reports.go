@@ -12,9 +12,9 @@ import (
 // maxModels is the maximum number of models kept from a node's report.
 const maxModels = 64
 
-// NoteReport records when a node's certificate expires, and the node's report unless it is nil. It
-// ignores a poll that the node has cancelled, because the next poll may already have delivered a
-// newer report.
+// NoteReport records the expiry time of a node's certificate. It also stores the node's status
+// report if that is not nil. It ignores a poll that the node has cancelled, because the next poll
+// may already have delivered a newer report.
 func (p *Tracker) NoteReport(
 	poll context.Context, node string, report *choirv1.NodeReport, expires time.Time,
 ) {
@@ -27,12 +27,15 @@ func (p *Tracker) NoteReport(
 	r.expires = expires.UnixMilli()
 	if report != nil {
 		r.report = sanitizeReport(report)
-	} else if !protocol.NodeReports.In(r.protocol) { // the node may have been downgraded
+	} else if !protocol.NodeReports.In(r.protocol) {
+		// The node's protocol version is too old for status reports. It may have been downgraded,
+		// so discard any report that it sent earlier.
 		r.report = nil
 	}
 }
 
-// sanitizeReport returns a copy of bounded size that is safe to print.
+// sanitizeReport returns a copy of a node's status report that is limited in size and safe to
+// print.
 func sanitizeReport(r *choirv1.NodeReport) *choirv1.NodeReport {
 	out := &choirv1.NodeReport{Version: printable(r.Version), Predicts: r.Predicts,
 		Damage: printable(r.Damage), Mended: r.Mended, OddColumns: sanitizeOutliers(r.OddColumns)}

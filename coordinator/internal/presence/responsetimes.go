@@ -16,8 +16,9 @@ type responseTimes struct {
 	byJob map[string]map[responseKey]time.Duration
 }
 
-// timedStep identifies a step in one kind of round. Kinds are timed separately because, for
-// example, statistics and training take different amounts of time.
+// timedStep is the key under which response times are recorded: a job, a kind of round and a
+// protocol step. Each kind of round is timed separately because, for example, computing statistics
+// and training take different amounts of time.
 type timedStep struct {
 	job  string
 	kind choirv1.RoundKind
@@ -49,8 +50,9 @@ func (p *responseTimes) note(s *state.State, step timedStep, nodes []string, nee
 	}
 }
 
-// recordTimeout raises the recorded response times of nodes that a round stopped waiting for, so
-// that a node that has become slower gets more time in the next round.
+// recordTimeout is called when a round has stopped waiting for some nodes. It raises their recorded
+// response times to the time that the round waited. A node that has become slower thus gets more
+// time in the next round.
 func (p *responseTimes) recordTimeout(step timedStep, nodes []string, waited time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

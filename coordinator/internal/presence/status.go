@@ -10,18 +10,32 @@ import (
 
 // Status is the state of a node, as derived from its calls to the coordinators.
 type Status struct {
-	Ago      time.Duration   // time since its last call ended; 0 during a call
-	Protocol uint32          // newest protocol version that the node supports
-	Working  string          // the job whose task the node has received but not completed
-	Left     bool            // the node announced that it is leaving, or did not reconnect in time
-	Resting  bool            // connected but not accepting tasks, e.g. outside training hours
-	Unfit    *reasons.Reason // why the node cannot participate in the surveyed job, or nil
-	Spent    bool            // Unfit is set because the node's privacy budget ran out during the job
-	Restored bool            // loaded from disk; the node has not called since the restart
+	Ago      time.Duration // time since the node's last call ended; 0 during a call
+	Protocol uint32        // newest protocol version that the node supports
+	Working  string        // the job whose task the node has received but not completed
+	// Left is true if the node has announced that it is leaving, or has lost its connection and not
+	// reconnected in time.
+	Left bool
+	// Resting is true if the node is connected but accepts no tasks, for example outside its
+	// training hours.
+	Resting bool
+	// Unfit is the reason why the node cannot participate in the job that the caller asked about.
+	// It is nil if the node can participate.
+	Unfit *reasons.Reason
+	// Spent is true if the node cannot participate because its privacy budget ran out during the
+	// job.
+	Spent bool
+	// Restored is true if this status was loaded from disk, and the node has not called since the
+	// coordinator restarted.
+	Restored bool
 
-	Preparing bool // Unfit is temporary: the node is still preparing for the job
+	// Preparing is true if the node is only temporarily unable to participate, because it is still
+	// fetching the job's text encoder or encoding its texts.
+	Preparing bool
 
-	unfitTerms string // digest of the job terms that Unfit refers to; empty if unknown
+	// unfitTerms is the digest of the job terms that were in force when the node reported Unfit. It
+	// is empty if unknown.
+	unfitTerms string
 
 	Report    *choirv1.NodeReport // the node's latest report; nil before protocol version 3
 	Expires   int64               // certificate expiry in Unix milliseconds; 0 if unknown
@@ -44,9 +58,10 @@ func (s Statuses) Present(node string) bool {
 	return known && one.Present()
 }
 
-// merge adds another coordinator's status of a node. The status with the most recent call wins.
-// Progress, reports and conditions are merged separately, because a node may poll one coordinator
-// and upload to another.
+// merge combines another coordinator's status of a node with the status in s. Most fields are taken
+// from the coordinator that the node called most recently. For the task progress, status report and
+// health report, the newest value of each is chosen separately, because a node may poll one
+// coordinator and upload to another.
 func (s Statuses) merge(node string, other Status) {
 	own, known := s[node]
 	if !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {
@@ -65,9 +80,9 @@ func (s Statuses) merge(node string, other Status) {
 	s[node] = own
 }
 
-// hasNewerProgress reports whether s has more recent progress than the other status. Within one
-// attempt, actual progress takes precedence over a record that the node merely received the task
-// again.
+// hasNewerProgress reports whether s has more recent task progress than the other status. Two
+// coordinators may have sent the node the same task. If only one of them has seen the node start
+// work on it, that coordinator's progress is treated as newer.
 func (s Status) hasNewerProgress(than Status) bool {
 	if s.Progress == nil || than.Progress == nil {
 		return s.Progress != nil

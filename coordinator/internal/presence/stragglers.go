@@ -10,9 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Bounds on how long a node may go without progress. Within them, the limit is waitFactor times as
-// long as the node has worked on the attempt. The longer bounds apply until the minimum cohort has
-// responded; they allow time for a router to reboot.
+// These constants bound how long a round waits for a node that has stopped making progress. The
+// wait is waitFactor times as long as the node has already worked on the attempt, clamped to the
+// range from minStall to maxStall. While fewer nodes than the minimum cohort have responded, the
+// longer IfNeeded bounds apply. They are long enough for the node's router to reboot.
 const (
 	minStall, maxStall                 = 3 * time.Second, time.Minute
 	minStallIfNeeded, maxStallIfNeeded = 30 * time.Second, 5 * time.Minute
@@ -20,47 +21,59 @@ const (
 
 const (
 	// minWait is the minimum time that a round waits for a node, however fast the node was before.
-	minWait    = 2 * time.Second
-	waitFactor = 4 // a round waits this many times a node's last response time
+	minWait = 2 * time.Second
+	// A round waits for a node for waitFactor times as long as the node needed last time.
+	waitFactor = 4
 )
 
 // Step describes one step of an attempt, in which the leader waits for nodes to respond.
 type Step struct {
 	Attempt attempt.ID
 	Kind    choirv1.RoundKind
-	Step    choirv1.Step // unspecified in an unmasked round, which has only one step
-	// Adopted is true if the round reuses groups that were prepared in the previous round. The
-	// nodes have yet to compute their updates, so the step is timed like STEP_KEYS.
+	// Step is the step of the secure aggregation protocol. It is STEP_UNSPECIFIED in an unmasked
+	// round, which has only one step.
+	Step choirv1.Step
+	// Adopted is true if a masked round reuses keys and groups that the nodes prepared during the
+	// previous round. Nodes normally train during STEP_KEYS, but in such a round they train during
+	// this step. The step therefore uses the time limits of STEP_KEYS.
 	Adopted bool
-	// Timed is true if the step started under this leader, so that response times can be measured.
+	// Timed is true if the nodes' response times should be recorded. They are valid only if the
+	// current leader saw the step start.
 	Timed bool
 
-	Nodes         int // number of nodes
+	Nodes         int // number of nodes that are asked to respond
 	MinimumCohort int
 	Duration      time.Duration // the job's round duration
 }
 
-// StepWaiter decides which nodes a step keeps waiting for. Its times are measured from the opening
-// of the attempt or, in a masked round, from the start of the step. It is not safe for concurrent
-// use.
+// StepWaiter decides how long the leader keeps waiting for each node in one step of a round. In an
+// unmasked round, its times are measured from the opening of the attempt. In a masked round, they
+// are measured from the start of the protocol step. It is not safe for concurrent use.
 type StepWaiter struct {
 	cohortView
-	tracker   *Tracker
-	key       attempt.ID
-	step      timedStep
-	timed     bool          // see Step.Timed
-	busy      time.Duration // time that coordinators may need to handle one call per invited node
-	duration  time.Duration // the job's round duration
-	grouped   bool          // the nodes have computed their updates and are in groups
-	adopted   bool          // see Step.Adopted
-	allNeeded bool          // every node is needed to reach the minimum cohort
+	tracker *Tracker
+	key     attempt.ID
+	step    timedStep
+	timed   bool // see Step.Timed
+	// busy is the time that the coordinators may need to handle one call from every node in the
+	// step. Waits are extended by this time.
+	busy     time.Duration
+	duration time.Duration // the job's round duration
+	// grouped is true in the later steps of a masked round, when the nodes have computed their
+	// updates and have been assigned to groups.
+	grouped bool
+	adopted bool // see Step.Adopted
+	// allNeeded is true if the minimum cohort can be reached only if every node responds.
+	allNeeded bool
 
-	jobs      map[string]*state.Job
-	open      time.Duration // time since the step started
-	seenAt    time.Duration // when cohortView was last refreshed
+	jobs map[string]*state.Job
+	open time.Duration // time since the step started
+	// seenAt is the time from the start of the step to the last refresh of cohortView.
+	seenAt    time.Duration
 	lastBatch time.Duration
-	enough    bool          // the minimum cohort has responded
-	enoughAt  time.Duration // when the minimum cohort was reached
+	enough    bool // enough is true once at least the minimum cohort of nodes has responded.
+	// enoughAt is the time from the start of the step until the minimum cohort had responded.
+	enoughAt time.Duration
 }
 
 // BeginStep returns a StepWaiter for a step that is starting.
@@ -97,9 +110,9 @@ func (p *StepWaiter) Lost(s *state.State) func(node string) bool {
 	return func(node string) bool { return refuses(node) || p.isGone(node) }
 }
 
-// ShouldStop reports whether the step should stop waiting for the given nodes, because their usual
-// response time has passed and none of them is making progress. In that case it also gives them
-// more time in the next round.
+// ShouldStop reports whether the leader should stop waiting for the given nodes in this step. It
+// returns true if their usual response time has passed and none of them is making progress. It then
+// also raises their recorded response times, so that the next round waits longer for them.
 func (p *StepWaiter) ShouldStop(nodes []string) bool {
 	if p.open <= p.limit(nodes) || p.shouldExtend(nodes) {
 		return false
@@ -123,7 +136,8 @@ func (p *StepWaiter) limit(nodes []string) time.Duration {
 		return p.duration
 	}
 	longest := p.duration
-	// these steps send a few kilobytes and need no training
+	// Apart from the upload of the update, the later steps of a masked round involve no training
+	// and send only a few kilobytes. A shorter time limit is enough for them.
 	if p.grouped && p.step.step != choirv1.Step_STEP_INPUT {
 		longest = min(longest, maxStall)
 	}
@@ -131,15 +145,17 @@ func (p *StepWaiter) limit(nodes []string) time.Duration {
 		return longest
 	}
 	limit := p.tracker.responseTimes.waitLimit(p.step, nodes, longest)
-	// Excluding a group member wastes its work, so allow it time to find another coordinator.
+	// If a member of a masking group is dropped, the work that it has done is wasted. Wait at least
+	// long enough for it to switch to another coordinator, in case its current one has failed.
 	if p.grouped || p.adopted {
 		limit = min(max(limit, minWait+MoveTime), longest)
 	}
 	return limit
 }
 
-// setView replaces the view of the cohort. It keeps progress that is missing from the new view,
-// because the coordinator that observed that progress may have failed.
+// setView stores newly fetched statuses of the attempt's nodes. If the previous statuses showed
+// more recent progress for a node, that progress is kept. The coordinator that observed it may have
+// failed since.
 func (p *StepWaiter) setView(v cohortView, at time.Duration) {
 	for name, old := range p.nodes {
 		one := v.nodes[name]
@@ -169,15 +185,21 @@ func (p *StepWaiter) isGone(node string) bool {
 	return p.nodes[node].Left && !p.isProgressing(node)
 }
 
-// isProgressing reports whether a node has made progress recently. Until the minimum cohort has
-// responded, work on another job counts as progress, and so does running an external trainer that
-// may have hung. For a member of a masking group, work on another job also counts after that point,
-// because members are idle between steps and may start other work.
+// isProgressing reports whether a node has made progress recently, and is therefore worth waiting
+// for.
+//
+// The rules are more lenient until the minimum cohort has responded. During that time, a node that
+// is working on another job is treated as making progress. So is a node whose external trainer is
+// still running, unless the trainer takes far longer than it did last time.
+//
+// For a member of a masking group, work on another job is accepted even after the minimum cohort
+// has responded. Members are idle between steps, so they may start other work.
 func (p *StepWaiter) isProgressing(node string) bool {
 	one := p.nodes[node]
-	// If the groups were prepared in the previous round, a member may lose its connection before it
-	// has reported any progress. Keep waiting: a new attempt would need that member too, and every
-	// node would have to repeat its work.
+	// This round reuses masking groups that were prepared in the previous round, and it needs every
+	// node. A node may lose its connection before it has reported any progress. Keep waiting for
+	// it, because a new attempt would need the same node, and all other nodes would have to repeat
+	// their work.
 	if p.adopted && p.allNeeded && p.open < minStallIfNeeded {
 		return true
 	}
@@ -185,9 +207,9 @@ func (p *StepWaiter) isProgressing(node string) bool {
 		return false
 	}
 	own := attempt.Of(one.Progress.Key) == p.key
-	// Wait for a node that is busy with another job if that job or this one is a query. A query has
-	// no next round that the node could join, and running a query must not make the node miss
-	// another job's round.
+	// The node is busy with another job. Keep waiting for it if either job is a query. A query has
+	// only one round, so the node could not contribute to it later. Conversely, answering a query
+	// must not make the node miss a round of another job.
 	if !own && !one.Left && p.open < p.duration && one.Stalled < minStallIfNeeded &&
 		(p.jobs[p.key.Job].IsQuery() || p.jobs[one.Progress.Key.GetJob()].IsQuery()) {
 		return true
@@ -197,7 +219,8 @@ func (p *StepWaiter) isProgressing(node string) bool {
 	}
 	earned := waitFactor * (p.open - one.Stalled)
 	switch stage := one.Progress.Stage; {
-	// The node has made no progress since this step started.
+	// Enough nodes have responded to this step of a masked round, and this node has made no
+	// progress since the step started.
 	case own && p.enough && p.grouped && one.Stalled > p.open:
 		return false
 	case !own && p.enough && p.grouped && !one.Left:

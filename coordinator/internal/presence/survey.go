@@ -34,9 +34,9 @@ func (p *Tracker) Survey(
 	return all
 }
 
-// dropOutdated clears a node's reason for not participating if the job's terms have been updated
-// since the node reported it, because the update may have removed the cause. Such nodes are invited
-// again and check the new terms. j may be nil.
+// dropOutdated clears a node's reason for not participating in job j if the job terms have changed
+// since the node reported that reason. The change may have removed the cause. The node is then
+// invited again and checks the new terms. j may be nil.
 func (s Statuses) dropOutdated(j *state.Job) {
 	for node, one := range s {
 		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Terms[:]) {
@@ -46,7 +46,8 @@ func (s Statuses) dropOutdated(j *state.Job) {
 	}
 }
 
-// PresentNodes returns the present nodes and the newest protocol version that each supports.
+// PresentNodes returns the nodes that are online and can be given a task, each with the newest
+// protocol version that it supports.
 func (p *Tracker) PresentNodes(ctx context.Context, s *state.State) map[string]uint32 {
 	out := map[string]uint32{}
 	for name, one := range p.Survey(ctx, s, "", 0) {
@@ -69,14 +70,17 @@ func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
 
 // cohortView is the coordinators' combined view of the nodes in an open attempt.
 type cohortView struct {
-	declined []string // nodes that declined at other coordinators
+	// declined lists the nodes that have reported to other coordinators that they decline the
+	// attempt.
+	declined []string
 	nodes    Statuses
 }
 
-// surveyCohort collects from all coordinators which nodes have declined an open attempt, the
-// progress of the remaining nodes, and which nodes have left since the attempt opened. A node last
-// seen before the attempt opened does not count as having left, because it may have received its
-// task from a coordinator that has since failed.
+// surveyCohort asks all coordinators about the nodes of an open attempt: which nodes have declined,
+// which have left, and how far the rest have progressed.
+//
+// A node is not marked as having left if it was last seen before the attempt opened. It may have
+// received its task from a coordinator that has since failed, and may still be working.
 func (p *Tracker) surveyCohort(
 	ctx context.Context, s *state.State, id attempt.ID, open time.Duration,
 ) cohortView {
@@ -108,7 +112,9 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 	within := time.Duration(req.SeenMs) * time.Millisecond
 	for name, one := range p.Recent(p.cfg.Now(), within, req.Job) {
 		if req.Declined != nil && one.Restored {
-			continue // the node was last seen before a restart, which is irrelevant to this attempt
+			// The node has not called since this coordinator restarted. Its status comes from disk,
+			// and shows nothing about the attempt in question.
+			continue
 		}
 		reported := &choirv1.Sighting{
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
@@ -128,7 +134,9 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 		}
 		reply.Sightings = append(reply.Sightings, reported)
 		if one.Present() {
-			reply.Nodes = append(reply.Nodes, name) // older coordinators read only this field
+			// Also list the node in Nodes, because coordinators with an older version of choir
+			// ignore Sightings.
+			reply.Nodes = append(reply.Nodes, name)
 		}
 	}
 }
@@ -148,7 +156,9 @@ func (s Statuses) mergeReply(peer string, reply *choirv1.PresenceReply) {
 			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
 		})
 	}
-	if reply.Protocol == 0 { // older coordinators only list the present nodes
+	// The reply comes from an older version of choir, which sends only the names of the online
+	// nodes.
+	if reply.Protocol == 0 {
 		for _, name := range reply.Nodes {
 			s.merge(name, Status{Protocol: protocol.Oldest})
 		}

@@ -30,18 +30,21 @@ import (
 const (
 	// MaxPoll is the maximum time that a coordinator keeps a node's long poll open.
 	MaxPoll = 30 * time.Second
-	// Window is how long a node counts as present after its last call, while it is connected.
+	// Window is how long a connected node is still treated as present (available for tasks) after
+	// its last call has ended.
 	Window = MaxPoll + 15*time.Second
-	// ReturnWindow is how long a node counts as present after its last connection has closed,
-	// because it may be switching coordinators. To allow for slow connections, the window is
-	// extended by returnTrips times the node's round-trip time.
+	// ReturnWindow is how long a node is still treated as present (available for tasks) after its
+	// last connection has closed. The node may only be switching to another coordinator. To allow
+	// for slow connections, returnTrips times the node's round-trip time is added.
 	ReturnWindow = 2 * time.Second
 	returnTrips  = 5
-	// MoveTime is the time within which a node finds another coordinator.
+	// MoveTime is the time that a node is allowed for switching to another coordinator after its
+	// current one has failed.
 	MoveTime = 3 * time.Second
 	// Retention is how long a coordinator keeps its record of a node after the node's last call.
 	Retention = 365 * 24 * time.Hour
-	// gRPC closes an idle connection after idleClose, even if the node is still running.
+	// idleClose is the time after which gRPC closes an idle connection. A connection that closes
+	// after being idle for this long does not mean that the node has stopped.
 	idleClose = 30 * time.Minute
 )
 
@@ -50,11 +53,12 @@ type Config struct {
 	Log   *slog.Logger
 	Now   func() time.Time
 	Peers Peers
-	// Experiment is true in simulations, where stopped nodes are always restarted. No node then
-	// counts as gone, and a round waits for the job's full round duration.
+	// Experiment is true in simulations. A simulation always restarts the nodes that it stops, so
+	// no node is treated as having left, and a round waits for the job's full round duration.
 	Experiment bool
 
-	// Save encrypts its files with Box and writes them to Dir through Gate.
+	// Dir is the directory to which Save writes the tracker's files. Box encrypts the files, and
+	// every write goes through Gate.
 	Dir  string
 	Gate *disk.Gate
 	Box  *seal.Box
@@ -69,12 +73,14 @@ type Tracker struct {
 	responseTimes responseTimes
 	connections   atomic.Int64 // open connections, summed over all nodes
 
-	mu        sync.Mutex // guards the fields below
-	nodes     map[string]*nodeRecord
-	merged    map[string]Condition // cached result of the last call to Conditions
-	unsaved   bool                 // a condition has changed since the last save
+	mu    sync.Mutex // guards the fields below
+	nodes map[string]*nodeRecord
+	// merged caches the nodes' health reports from the last call to Conditions.
+	merged map[string]Condition
+	// unsaved is true if a health report has changed since the reports were last saved.
+	unsaved   bool
 	savedAt   time.Time
-	savePause time.Duration // minimum time between two saves of the conditions
+	savePause time.Duration // savePause is the minimum time between two saves of the health reports.
 }
 
 // New returns an empty Tracker. Call Load to restore the nodes saved by an earlier process.
@@ -91,20 +97,27 @@ type nodeRecord struct {
 	ended     time.Time // when the last connection closed
 	protocol  uint32
 	working   string
-	leaving   bool                      // the node is leaving, or is not accepting tasks
-	resting   bool                      // the node's last poll reported that it is not accepting tasks
-	restored  bool                      // loaded from disk; no call since the restart
-	unfit     map[string]*choirv1.Unfit // why the node cannot participate, keyed by job
+	leaving   bool // the node is leaving, or is not accepting tasks
+	resting   bool // the node's last poll reported that it is not accepting tasks
+	// restored is true if this record was loaded from disk, and the node has not called since the
+	// coordinator restarted.
+	restored bool
+	// unfit holds the node's reasons for not participating in jobs, keyed by job name.
+	unfit     map[string]*choirv1.Unfit
 	report    *choirv1.NodeReport
-	expires   int64         // see Status.Expires
+	expires   int64         // certificate expiry in Unix milliseconds; 0 if unknown
 	polled    time.Time     // start of the last poll
 	roundTrip time.Duration // round-trip time of the node's connection
 	task      taskProgress
 
-	condition   Condition
-	confirmed   time.Time // time of the last poll that sent or confirmed the condition
-	reconnected bool      // the node has reconnected since it sent its condition
-	awaited     time.Time // when a restarted node first polled without a condition, or zero
+	condition Condition
+	// confirmed is the time of the last poll in which the node sent or confirmed its health report.
+	confirmed time.Time
+	// reconnected is true if the node has reconnected since it last sent its health report.
+	reconnected bool
+	// awaited is the time since which the coordinator has been waiting for a new health report from
+	// a restarted node. It is zero if no report is awaited.
+	awaited time.Time
 }
 
 // recordOf returns a node's record, creating it if necessary. p.mu must be held.
@@ -132,15 +145,16 @@ func (p *Tracker) BeginCall(node string) (done func()) {
 	}
 }
 
-// BeginExchange is like BeginCall but for a step of a masked round. A node that accepts no new
-// tasks still completes these steps, so it counts as present until the call ends.
+// BeginExchange is like BeginCall, but for a call that carries a secure aggregation message. A node
+// completes its current masked round even after it has stopped accepting new tasks. It is therefore
+// treated as present until this call ends.
 func (p *Tracker) BeginExchange(node string) (done func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.recordOf(node)
 	r.calls, r.exchanges, r.restored = r.calls+1, r.exchanges+1, false
-	// A node in a masked round supports secure aggregation, even if it has reported its protocol
-	// version only to another coordinator.
+	// The node may have reported its protocol version only to another coordinator. It is
+	// participating in a masked round, so its version must at least support secure aggregation.
 	r.protocol = max(r.protocol, protocol.SecureAggregation.Version())
 	return func() {
 		p.mu.Lock()
@@ -179,7 +193,9 @@ func (p *Tracker) NoteTask(node string, key *choirv1.RoundKey) {
 	defer p.mu.Unlock()
 	r := p.recordOf(node)
 	r.working = key.Job
-	if r.report != nil { // older nodes report no progress
+	// Track the task's progress only if the node sends status reports. Older nodes send neither
+	// reports nor progress.
+	if r.report != nil {
 		r.task.begin(key, p.cfg.Now())
 	}
 }

@@ -14,7 +14,8 @@ import (
 const (
 	failureRetention = time.Hour // how long a failed trainer's output stays in memory
 	maxFailures      = 8         // maximum number of nodes per job whose output is kept
-	maxFailureLines  = 11        // ten lines of output plus the error message
+	// A failure keeps ten lines of the trainer's output, plus the error message.
+	maxFailureLines = 11
 )
 
 // trainerFailures holds the last output lines of external trainers that failed. The lines may
@@ -25,13 +26,17 @@ type trainerFailures struct {
 }
 
 type jobFailures struct {
-	latest []*choirv1.TrainerFailure // oldest first; the elements are immutable
-	expiry *time.Timer               // fires no later than when the oldest failure expires
+	// latest holds each node's most recent failure, oldest first. The elements must not be
+	// modified.
+	latest []*choirv1.TrainerFailure
+	// expiry is the timer that deletes expired failures. It fires at or before the expiry of the
+	// oldest failure.
+	expiry *time.Timer
 }
 
-// NoteTrainerFailures stores the trainer output that a node sends with its declines. It also
-// accepts output for jobs that have ended, because other nodes' declines may already have ended the
-// job.
+// NoteTrainerFailures stores the output of a failed external trainer, which a node sends when it
+// declines a task. It also accepts output for a job that has ended, because the same failure on
+// other nodes may already have ended the job.
 func (p *Tracker) NoteTrainerFailures(s *state.State, node string, reported []*choirv1.Decline) {
 	for _, d := range reported[:min(len(reported), MaxDeclines)] {
 		if len(d.TrainerLines) > 0 && s.Jobs[d.Key.GetJob()] != nil {
@@ -62,7 +67,9 @@ func (p *Tracker) expire(job string) {
 	of := all.jobs[job]
 	for ; len(of.latest) > 0; of.latest = slices.Delete(of.latest, 0, 1) {
 		age := p.cfg.Now().Sub(time.UnixMilli(of.latest[0].HeardMs))
-		if age >= 0 && age < failureRetention { // setting the clock back must not extend retention
+		// A negative age means that the clock was set back. Such a failure is deleted too, so that
+		// a clock change cannot keep private output in memory for longer.
+		if age >= 0 && age < failureRetention {
 			of.expiry.Reset(failureRetention - age)
 			return
 		}
@@ -78,7 +85,7 @@ func withFailure(
 	clean := &choirv1.TrainerFailure{Node: printable(f.Node), Round: f.Round, HeardMs: f.HeardMs}
 	for _, line := range f.Lines[max(0, len(f.Lines)-maxFailureLines):] {
 		line = strings.ToValidUTF8(line[:min(len(line), maxText)], "")
-		// copy, so that a long original can be freed
+		// Clone the truncated line. A substring would keep the whole original string in memory.
 		clean.Lines = append(clean.Lines, strings.Clone(printable(line)))
 	}
 	var older, newer []*choirv1.TrainerFailure

@@ -41,9 +41,12 @@ func abandonReason(err error) *reasons.Reason {
 	return reasons.Plain(err.Error())
 }
 
-// encodeReason converts a reason to the Reason (text) and Cause (structured) fields of a command.
-// It enforces the Raft log's size limit, because a rejected command would leave the round open. It
-// omits Cause if there are older coordinators, because they would halt on reading it.
+// encodeReason converts a reason into the two fields that a Raft command has for it: Reason (text)
+// and Cause (a code with arguments).
+//
+// It truncates the text and omits an oversized Cause. Otherwise the command would be rejected, and
+// the round that it should end would stay open. It also omits Cause while some coordinators run an
+// older version of choir, because they would halt on reading that field.
 func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
 	text, cause := reasonpb.Encode(r)
 	if !protocol.ReasonCodes.In(s.Speaks()) || max(len(text), proto.Size(cause)) > state.MaxReason {
@@ -52,7 +55,8 @@ func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
 	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], ""), cause
 }
 
-// uncountedError abandons an attempt without counting it as a failure; see choirv1.AbandonRound.
+// uncountedError abandons an attempt without counting it towards the job's max_attempts. Its flags
+// give the cause, and are documented in choirv1.AbandonRound.
 type uncountedError struct {
 	*abandonError
 	waits, skip, wrapped bool

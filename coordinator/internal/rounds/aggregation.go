@@ -15,13 +15,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// An aggregation implements the leader's side of summing the updates of one attempt, masked or
-// unmasked. Its methods resume from the step that the Raft log has reached.
+// An aggregation is the leader's procedure for summing the updates of one attempt. There is one
+// implementation for masked rounds and one for unmasked rounds. Its methods skip the steps that the
+// Raft log has already recorded, so a new leader can resume an attempt.
 type aggregation interface {
 	// collect blocks until the round can be cut, that is, closed to further updates.
 	collect(ctx context.Context) error
-	// prepare adds to the CutRound command any groups that the nodes have prepared for the next
-	// round.
+	// prepare fills in the command that closes the round to further updates (CutRound). If the
+	// nodes of a masked round have already sent their keys for the next round, it adds the next
+	// round's groups.
 	prepare(ctx context.Context, c *choirv1.CutRound) error
 	// combine charges the privacy budget for a round that is closed to updates, and only then
 	// returns the sum of its updates.
@@ -54,10 +56,13 @@ func (a leaderAttempt) current() *state.Round {
 	if r := a.Latest(a.job, a.initial); r != nil {
 		return r
 	}
-	return a.initial // a later leader has deleted the job; further commands will be rejected
+	// The job no longer exists, because it was deleted under a later leader. Return the initial
+	// state. Any further command for this attempt will be rejected.
+	return a.initial
 }
 
-// charge commits the Charge command c. The caller fills in the fields that describe masking groups.
+// charge commits the command c, which charges the attempt to the privacy budget before its sum is
+// used. In a masked round, the caller must first fill in the fields that describe the groups.
 func (a leaderAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 	c.Key, c.Mechanism, c.Term = a.key(), a.declared.Protection.Noise, a.initial.Term
 	return a.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_Charge{Charge: c}})
@@ -122,19 +127,25 @@ func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 // updates).
 type roundUpdates struct {
 	sum    *fedavg.Sum
-	digest [32]byte       // digest of sum; set by store
-	byNode []fedavg.Named // individual updates sorted by node, if the algorithm needs them
-	// counted has one entry for each group of a masked round, which is true if the group is
-	// included in the sum.
-	counted      []bool
-	steps        []int32 // adaptive codec's quantisation steps, derived from a masked round's sums
-	underflowPPM uint32  // fraction of coordinates rounded to zero; see underflowPPM
+	digest [32]byte // digest is the digest of sum. It is set when the round's result is stored.
+	// byNode holds the individual updates, sorted by node name. It is set only if the algorithm
+	// needs more than their sum.
+	byNode []fedavg.Named
+	// counted has one entry for each group of a masked round. An entry is true if that group's
+	// updates are included in the sum.
+	counted []bool
+	// steps holds the quantisation step sizes for the next round. They are derived from a masked
+	// round's sums if the job uses the adaptive codec.
+	steps []int32
+	// underflowPPM is the fraction of the summed update's values, in parts per million, that a too
+	// coarse quantisation grid rounded to zero.
+	underflowPPM uint32
 	// sets lists the fixed sets whose evaluations are included in sum.
 	sets []*choirv1.SetEvaluation
 }
 
-// merge adds up the committed batches of a round that is closed to updates. The own argument holds
-// this coordinator's cached batch sums, which merge modifies.
+// merge adds up the committed batches of updates, once a round accepts no more updates. The own
+// argument holds the batch sums that this coordinator has cached in memory; merge modifies them.
 func (rs *Rounds) merge(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round, own map[state.Digest]PartialSum,
 ) (*roundUpdates, error) {

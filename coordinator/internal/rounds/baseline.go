@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// FirstBaseline checks how a new recurring job relates to the currently served release: whether the
-// job's models can be compared with it, and whether the job can start from it. If the job can start
-// from it and spec names no starting model, FirstBaseline sets the release as the starting model in
-// spec.
+// FirstBaseline checks a newly submitted recurring job against the model's currently served
+// release. The result states whether the job's models can be compared with that release, and
+// whether the job can continue training from it. If the job can continue from the release and spec
+// names no starting model, FirstBaseline sets the release as the starting model in spec.
 func (rs *Rounds) FirstBaseline(
 	ctx context.Context, spec *choirv1.JobSpec,
 ) (*choirv1.Baseline, error) {
@@ -38,14 +38,14 @@ func (rs *Rounds) FirstBaseline(
 	return b, nil
 }
 
-// baseline checks how a recurring job relates to the served release: whether the job's models can
-// be compared with it, and whether the job can start from it. It returns nil if no release is
-// served. If the job can start from the release, baseline stores the release's parameters and
-// statistics as a model of the job.
+// baseline checks a recurring job against the model's currently served release. The result states
+// whether the job's models can be compared with that release, and whether the job can continue
+// training from it. If the job can, baseline stores the release's parameters and statistics as the
+// job's starting model. It returns nil if no release is served.
 //
-// A release with an older schema is comparable only if the job has been updated. A private job is
-// not compared with a non-private release, unless the job names such a release as its starting
-// model.
+// A release with an older schema can be compared only if the updated argument is true, which means
+// that the job's settings have been changed. A private job is not compared with a non-private
+// release, unless the job names such a release as its starting model.
 func (rs *Rounds) baseline(
 	ctx context.Context, p *ParsedJob, updated bool,
 ) (*choirv1.Baseline, error) {
@@ -65,11 +65,13 @@ func (rs *Rounds) baseline(
 	}
 	sameSchema := p.Schema == nil && m.Schema == nil || schemaDifference(p.Schema, m.Schema) == ""
 	sameNetwork := sameParameters(p.Network, m.Network)
-	// An external trainer can run only its own architecture.
+	// Models with different architectures can be compared only if choir can run both of them
+	// itself. An external trainer can run only its own architecture.
 	native := capability.Check(capability.Part{Needs: capability.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
 	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
-	// only one of them is evaluated on repeat purchases
+	// If only one of two recommenders also recommends items that a customer already has, they are
+	// evaluated on different purchases. Their metrics then cannot be compared.
 	if p.Network.Repeats() != m.Network.Repeats() {
 		b.Comparable = false
 	}

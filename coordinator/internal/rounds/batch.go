@@ -11,14 +11,19 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A batch is stored on a quorum before a Raft log entry refers to it. It holds either the encrypted
-// envelopes as received or their exact sum, whichever is smaller. The sum is encrypted to the
-// voters' epoch keys, so only a voter can decrypt it, and only until its key is destroyed.
+// A batch of updates is stored on a majority of the coordinators before a Raft log entry refers to
+// it. It is stored in the smallest usable one of three formats:
 //
-// Every voter must be able to decrypt the envelopes. A node that has not yet learnt of a new
-// coordinator encrypts its update only to the other coordinators; a batch with such an update is
-// stored as a sum. If the algorithm needs individual updates, the batch holds the envelopes or the
-// re-encrypted payloads. The sum of masked updates is always smaller than their envelopes.
+//   - batchEnvelopes holds the encrypted updates as they were received. It is usable only if every
+//     coordinator can decrypt all of them. That is not the case if a node has not yet learnt of a
+//     new coordinator.
+//   - batchPartial holds the exact sum of the updates. It is not usable if the algorithm needs
+//     individual updates. For masked updates, it is always the smallest format.
+//   - batchPayloads holds the individual payloads. It is used only if neither of the other formats
+//     is usable.
+//
+// Sums and payloads are encrypted to the epoch keys of the voting coordinators. Only those
+// coordinators can decrypt them, and only until the keys are destroyed.
 const (
 	batchEnvelopes = 1
 	batchPartial   = 2
@@ -32,9 +37,9 @@ type batchBody struct {
 	write   func(io.Writer) error
 }
 
-// newBatchBody returns the smallest form of a batch that all recipients (the voters' epoch keys)
-// can decrypt. sumSize is the encoded size of the sum. The each argument is true if the algorithm
-// needs individual updates.
+// newBatchBody chooses the smallest storage format for a batch of updates that all recipients can
+// decrypt. The recipients are the coordinators' public epoch keys. sumSize is the encoded size of
+// the sum of the updates. The each argument is true if the algorithm needs individual updates.
 func newBatchBody(
 	updates []*intake.Update, sum updatecodec.Sum, sumSize int64, each bool, recipients []string,
 ) batchBody {
@@ -78,7 +83,8 @@ func writeEnvelopes(w io.Writer, updates []*intake.Update) error {
 	return nil
 }
 
-// payloadsBody returns a batch that holds the payloads, re-encrypted to the recipients.
+// payloadsBody returns a batch that holds the payload of each update, decrypted and then encrypted
+// again to the recipients' keys.
 func payloadsBody(updates []*intake.Update, recipients []string) batchBody {
 	count := varint(int64(len(updates)))
 	total := int64(len(count))

@@ -14,22 +14,26 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A private job ends early when too few nodes have enough privacy budget for another round. The
-// federation's cap is in the replicated state; nodes report their owners' limits in their polls.
+// A private job ends early when too few nodes have enough privacy budget for another round. A
+// node's budget has two limits. The federation-wide limit is stored in the replicated state. The
+// node owner's own limit is enforced by the node, which reports in its polls when that limit is
+// reached.
 
 // budgetError reports that a job's privacy budget does not allow another round.
 type budgetError struct{ reason string }
 
 func (e *budgetError) Error() string { return e.reason }
 
-// Today returns the state s as of the current day. The day determines which periods (days of rows)
-// the new rounds of a private job read.
+// Today returns the state s with its date set to the current day. A private job trains on the rows
+// of recent days, so the date determines which rows its new rounds read.
 func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.Config.Now())) }
 
-// checkBudgets returns a budgetError if some nodes' privacy budgets have run out in the middle of a
-// job and too few other nodes remain. An absent node counts as remaining if it was seen recently.
-// Until the round has waited for presence.Window, nodes that have not been seen count too, because
-// they may be switching from a failed coordinator.
+// checkBudgets returns a budgetError if a job cannot continue because some nodes have spent their
+// privacy budgets and too few other nodes remain.
+//
+// An offline node is counted among the remaining nodes if it was seen recently. Nodes that have not
+// been seen are counted too, until the round has waited for presence.Window. They may be switching
+// over from a failed coordinator.
 func checkBudgets(
 	s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses, waited time.Duration,
 ) error {
@@ -65,9 +69,9 @@ func (rs *Rounds) invitedExhaustedNode(
 	return slices.ContainsFunc(r.Cohort, func(name string) bool { return all[name].Spent })
 }
 
-// endExhausted ends a job whose privacy budget is spent. The job keeps its last model, which is
-// released if it is new. A recurring job waits instead, because the days whose budget is spent will
-// eventually leave its window.
+// endExhausted ends a job whose privacy budget is spent. The job keeps its last model, and releases
+// it if it is new. A recurring job is not ended but waits. It trains only on the rows of recent
+// days, and each new day's rows come with unspent budget.
 func (rs *Rounds) endExhausted(ctx context.Context, term uint64, job, reason string) error {
 	s := rs.Replica.State()
 	switch j := s.Jobs[job]; {

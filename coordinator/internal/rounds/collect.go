@@ -20,20 +20,30 @@ import (
 // commits them in batches. Each coordinator has its own Collector, and all of them commit their
 // batches to the same Raft log.
 type Collector struct {
-	rounds   *Rounds
-	key      attempt.ID
-	adder    updatecodec.Adder
-	keepEach bool          // batches hold individual updates rather than their sum
-	queue    intake.Slots  // limits the verified updates held; other uploads wait in the spool
-	busy     chan struct{} // a semaphore, held while the collector has a sum in memory
-	expected int           // expected number of updates; see expectedUpdates
+	rounds *Rounds
+	key    attempt.ID
+	adder  updatecodec.Adder
+	// keepEach is true if the algorithm needs individual updates, so a batch cannot be stored as a
+	// sum.
+	keepEach bool
+	// queue limits how many verified updates the collector keeps at once. Further uploads wait in
+	// temporary storage.
+	queue intake.Slots
+	// busy is a semaphore that the collector holds while it has a sum of updates in memory.
+	busy chan struct{}
+	// expected is an estimate of how many updates this coordinator will receive in the attempt.
+	expected int
 
 	mu        sync.Mutex // guards the fields below
-	receiving int        // uploads that have not been verified yet
+	receiving int        // number of uploads that have not been verified yet
 	pending   []*intake.Update
-	taken     map[string]*intake.Update // this collector's pending and committed updates, by node
-	ended     bool                      // no more batches will be committed
-	wake      chan struct{}             // signals a change; has a buffer of one
+	// taken holds the updates that this collector has committed or is about to commit, keyed by
+	// node name.
+	taken map[string]*intake.Update
+	ended bool // ended is true once the collector commits no more batches.
+	// wake notifies the collector's goroutine of a new update or a finished upload. It has a buffer
+	// of one.
+	wake chan struct{}
 }
 
 // Collector returns this coordinator's collector for an attempt. It starts one if there is none.
@@ -68,8 +78,8 @@ func (k *Collector) signal() {
 	}
 }
 
-// BeginUpload records the start of an upload. A batch waits for uploads in progress until the batch
-// delay expires.
+// BeginUpload records that a node has started to upload an update. While uploads are in progress,
+// the collector delays its next batch for a limited time, so that the batch can include them.
 func (k *Collector) BeginUpload() {
 	k.mu.Lock()
 	k.receiving++
@@ -84,8 +94,8 @@ func (k *Collector) EndUpload() {
 	k.signal()
 }
 
-// Add puts a verified, spooled update into the next batch. If the collector already has the same
-// update, Add returns the existing one. A different update from the same node is rejected with an
+// Add queues a verified update for the next batch. If the collector already has the same update,
+// Add returns the existing one. If it has a different update from the same node, Add returns an
 // *intake.RefusedError, which the caller records as an incident.
 func (k *Collector) Add(u *intake.Update) (*intake.Update, error) {
 	k.mu.Lock()
@@ -117,8 +127,8 @@ func (k *Collector) Pending() int {
 	return len(k.pending)
 }
 
-// InMemory returns the number of updates whose content is still held. Only the digest of a
-// committed update is kept.
+// InMemory returns the number of updates whose content the collector still keeps. Once an update is
+// committed, the collector keeps only its digest.
 func (k *Collector) InMemory() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -149,7 +159,9 @@ func (k *Collector) run(ctx context.Context) {
 		}
 		var g errgroup.Group
 		g.SetLimit(k.rounds.PartialSums.capacity(k.adder))
-		for _, batch := range groups { // one batch per group, because masks cancel only within a group
+		// Commit a separate batch for each masking group, because masks cancel out only in the sum
+		// of one group. An unmasked round has a single group.
+		for _, batch := range groups {
 			g.Go(func() error {
 				k.settle(ctx, batch, k.commit(ctx, batch, ahead))
 				return nil
@@ -171,8 +183,9 @@ func (k *Collector) end() {
 	}
 }
 
-// settle releases the updates of a batch that was committed or has failed with err. It keeps the
-// digest of each committed update. The nodes of a failed batch are asked to resend their updates.
+// settle frees the updates of a batch after the collector has tried to commit it. If the batch was
+// committed (err is nil), only the digest of each update is kept. Otherwise the nodes are asked to
+// send their updates again.
 func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err error) {
 	if err != nil && ctx.Err() == nil {
 		k.rounds.Config.Log.Warn("cannot commit a batch of updates",
@@ -198,8 +211,8 @@ func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err erro
 	}
 }
 
-// batchIdleDelay is how long a batch waits for another upload to start while this coordinator has
-// none in progress.
+// batchIdleDelay is how long the collector waits for another upload to start when none is in
+// progress. After that, it commits the updates that it has as a batch.
 const batchIdleDelay = 20 * time.Millisecond
 
 // nextBatch waits for the next batch. It adds the updates to a running sum (ahead) as they arrive.
@@ -267,7 +280,8 @@ func (k *Collector) cutBatch() []*intake.Update {
 	return k.take(k.rounds.Config.BatchUpdates)
 }
 
-// reachesGoal reports whether n more updates reach the round's goal, according to this replica.
+// reachesGoal reports whether the round would reach its goal with n more updates, according to this
+// coordinator's copy of the replicated state.
 func (k *Collector) reachesGoal(n int) bool {
 	j, ok := k.rounds.Replica.State().Jobs[k.key.Job]
 	if !ok {
@@ -282,11 +296,14 @@ func (k *Collector) reachesGoal(n int) bool {
 func (k *Collector) take(n int) []*intake.Update {
 	n = min(n, len(k.pending))
 	batch := slices.Clone(k.pending[:n])
-	k.pending = slices.Delete(k.pending, 0, n) // Delete clears the freed slots
+	// slices.Delete zeroes the vacated elements, so the array does not keep the removed updates in
+	// memory.
+	k.pending = slices.Delete(k.pending, 0, n)
 	return batch
 }
 
-// isOpen reports whether the attempt still accepts batches, according to this replica.
+// isOpen reports whether the attempt still accepts updates, according to this coordinator's copy of
+// the replicated state.
 func (k *Collector) isOpen() bool {
 	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && r.Phase == state.PhaseOpen

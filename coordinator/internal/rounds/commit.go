@@ -17,12 +17,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// commit sums a batch, stores it on a quorum and proposes it to the Raft log. If the proposal is
-// rejected because some nodes have already been counted, commit starts again without them. It
-// retries across leader changes until the attempt is over.
+// commit sums a batch of updates, stores it on a majority of the coordinators, and proposes it to
+// the Raft log. The proposal is rejected if the log already contains an update from one of the
+// batch's nodes. commit then removes those nodes' updates and starts again. It retries across
+// leader changes until the attempt is over.
 //
-// The batch has its own sum until the log has accepted it, so a failure to reread an update cannot
-// corrupt a committed sum.
+// Each batch is summed separately until the log has accepted it. If an update cannot be read, the
+// error therefore cannot corrupt the sum of an earlier batch.
 func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead presum) error {
 	if ahead.sum == nil && !k.isOpen() {
 		return k.staleError()
@@ -35,7 +36,9 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead pr
 	}
 	kept, id := PartialSum{Sum: ahead.sum, bytes: k.adder.SumBytes()}, spareBatchID
 	defer func() {
-		if k.isActive() { // the sum of a finished attempt would never be used
+		// Cache the batch's sum only while the attempt is in progress. After that, nothing would
+		// read it.
+		if k.isActive() {
 			sums.Add(k.key, id, kept)
 		}
 	}()
@@ -67,7 +70,8 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead pr
 	return nil
 }
 
-// isActive reports whether the attempt is still in progress, according to this replica.
+// isActive reports whether the attempt is still in progress, according to this coordinator's copy
+// of the replicated state.
 func (k *Collector) isActive() bool {
 	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && !r.Over()
@@ -96,8 +100,8 @@ func (k *Collector) sumBatch(
 	return nil
 }
 
-// checkEquivocation records an incident if u differs from the update that was already counted for
-// the same node.
+// checkEquivocation records an incident if a node has sent two different updates in one attempt. It
+// compares u with the node's update that the Raft log has already accepted.
 func (k *Collector) checkEquivocation(u *intake.Update) {
 	if r := k.key.In(k.rounds.Replica.State()); r != nil {
 		if a, ok := r.Accepted[u.Node]; ok && a.Update != u.Digest {
@@ -129,7 +133,8 @@ func (k *Collector) propose(
 	var unreadable error
 	err = k.rounds.Retry(ctx, func() (err error) {
 		id, cmd.Holders, err = k.store(ctx, body, id)
-		// a retry cannot fix an unreadable spool file
+		// The temporary file that holds an upload cannot be read. Retrying would not help, so end
+		// the retry loop and return the error afterwards.
 		if _, ok := errors.AsType[*intake.SpoolError](err); ok {
 			unreadable = err
 			return nil
@@ -143,9 +148,10 @@ func (k *Collector) propose(
 	return id, digest, errors.Join(err, unreadable)
 }
 
-// store stores a batch on a quorum. Encryption produces different bytes each time, so if an earlier
-// try left the batch on this disk, store sends that copy. The batch thus keeps its ID and is
-// counted only once.
+// store stores a batch on a majority of the coordinators and returns its blob ID. On a retry, the
+// earlier argument is the ID from the previous try. If that blob is still on this disk, store sends
+// it again. Encrypting the batch a second time would produce different bytes and thus a different
+// ID, and the batch must keep its ID so that it is counted only once.
 func (k *Collector) store(
 	ctx context.Context, body batchBody, earlier state.Digest,
 ) (state.Digest, []string, error) {
@@ -165,14 +171,16 @@ func (k *Collector) store(
 	return cmp.Or(state.Digest(id), earlier), holders, err
 }
 
-// accept proposes a stored batch, without retrying.
+// accept proposes the Raft command that adds a stored batch of updates to the round. It does not
+// retry.
 func (k *Collector) accept(ctx context.Context, cmd *choirv1.AcceptBatch) error {
 	err := k.rounds.Propose(ctx,
 		&choirv1.Command{Body: &choirv1.Command_AcceptBatch{AcceptBatch: cmd}})
 	switch {
 	case err == nil || cluster.IsRefusal(err):
 		return err
-	case k.isCommitted(state.Digest(cmd.Batch)): // only the reply was lost
+	// The batch was committed despite the error. Only the leader's reply was lost.
+	case k.isCommitted(state.Digest(cmd.Batch)):
 		return nil
 	case !k.isOpen():
 		return k.staleError()
@@ -180,7 +188,8 @@ func (k *Collector) accept(ctx context.Context, cmd *choirv1.AcceptBatch) error 
 	return err
 }
 
-// isCommitted reports whether this replica's log holds the batch.
+// isCommitted reports whether the batch with the given ID has been committed, according to this
+// coordinator's copy of the replicated state.
 func (k *Collector) isCommitted(id [32]byte) bool {
 	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && slices.ContainsFunc(r.Batches, func(b state.Batch) bool { return b.ID == id })

@@ -31,9 +31,9 @@ func badEncoder(format string, args ...any) error {
 	return usererr.WithKind(fmt.Errorf(format, args...), ErrEncoder)
 }
 
-// CheckEncoders rejects a new job unless each of its text encoders matches the schema and is stored
-// on a majority of the coordinators. It accepts a job that it cannot parse, because other checks
-// reject such a job.
+// CheckEncoders checks the text encoders of a new job. Each encoder must match the schema and be
+// stored on a majority of the coordinators. A job that cannot be parsed passes this check, because
+// other checks reject it.
 func (rs *Rounds) CheckEncoders(ctx context.Context, spec *choirv1.JobSpec) error {
 	if spec == nil || jobspec.IsQuery(spec) {
 		return nil
@@ -61,8 +61,9 @@ func (rs *Rounds) CheckEncoders(ctx context.Context, spec *choirv1.JobSpec) erro
 	return nil
 }
 
-// HoldEncoder verifies an encoder that is stored on at least one coordinator, replicates it to a
-// majority, and returns the dimension of its vectors.
+// HoldEncoder makes sure that a text encoder is valid and is stored on a majority of the
+// coordinators. At least one coordinator must already have the file. It returns the dimension of
+// the encoder's vectors.
 func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, err error) {
 	err = rs.withEncoder(ctx, id, func(e *textencoder.Encoder) error {
 		dim = e.Width()
@@ -117,8 +118,10 @@ type vectorsKey struct {
 }
 
 type setVectors struct {
-	mu    sync.Mutex          // held while byRow is computed or read
-	byRow []textvalue.Rounded // an entry is nil if the text is missing or not yet encoded
+	mu sync.Mutex // held while byRow is computed or read
+	// byRow holds the embedding vector of each row. An entry is nil if the row has no text, or if
+	// its text has not been encoded yet.
+	byRow []textvalue.Rounded
 }
 
 func (p *publicVectors) of(key vectorsKey) *setVectors {

@@ -23,9 +23,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// publishedEvaluation returns the summed evaluation at index i in the form that may be published.
-// The result has no metrics if fewer than minCohort nodes had examples, because such a sum would
-// reveal too much about individual nodes. In a private job it never has metrics.
+// publishedEvaluation returns evaluation i of a round's sum, in the form that may be published. If
+// fewer than minCohort nodes had validation examples, the metrics are omitted, because they would
+// reveal too much about individual nodes. In a private job, the metrics are always omitted.
 func publishedEvaluation(sum *fedavg.Sum, i int, minCohort int64) *choirv1.EvaluationSum {
 	out := &choirv1.EvaluationSum{}
 	if sum.Evaluated[i] >= minCohort {
@@ -53,8 +53,9 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 	}
 }
 
-// evaluatePublic evaluates the release candidates on public or synthetic rows. It then records in
-// cmd the round whose model is to be released.
+// evaluatePublic evaluates the models that a job could release on public or synthetic rows. It
+// chooses between the model of the last round and that of the best round, and records the choice
+// and its evaluations in cmd.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, p *ParsedJob, cmd *choirv1.PublishRelease,
 ) error {
@@ -96,7 +97,10 @@ func (rs *Rounds) evaluatePublic(
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	last, best := vs[:n], vs[n:len(vs)/n*n] // excludes the served model, which comes last
+	// The list holds the n variants of the last round's model, and possibly n more of the best
+	// round's model. The currently served model may follow. Rounding the length down to a multiple
+	// of n excludes that model.
+	last, best := vs[:n], vs[n:len(vs)/n*n]
 	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
 	if len(best) > 0 && p.better(best[0], last[0]) {
 		cmd.Round, cmd.Variants = j.Best.Round, best
@@ -104,8 +108,9 @@ func (rs *Rounds) evaluatePublic(
 	return nil
 }
 
-// meanRatio returns the ratio of a private model's mean prediction to the mean label of the job's
-// public validation rows, in millionths. It returns 0 if the ratio does not apply or is undefined.
+// meanRatio measures whether a private model's predictions are too high or too low on average. It
+// divides the mean prediction by the mean label of the job's public validation rows, and returns
+// the ratio in millionths. It returns 0 if the ratio does not apply or is undefined.
 func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (uint32, error) {
 	if !p.Declared.Privacy.Protects() || p.Declared.Synthetic ||
 		!protocol.MeanRatios.In(rs.Replica.State().Speaks()) ||
@@ -131,8 +136,8 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 	return uint32(min(max(math.Round(ratio*1e6), 1), math.MaxUint32)), nil
 }
 
-// publicEvaluator returns a function that evaluates a candidate model, given its predictor, on the
-// job's public validation set or, if the job has none, on synthetic rows.
+// publicEvaluator returns a function that evaluates a model with the given predictor. The function
+// uses the job's public validation set, or synthetic rows if the job has no such set.
 func (rs *Rounds) publicEvaluator(
 	ctx context.Context, j *state.Job, p *ParsedJob,
 ) (func(*model.Model, task.Predictor) (model.Evaluation, error), error) {
@@ -148,7 +153,8 @@ func (rs *Rounds) publicEvaluator(
 				return model.Evaluation{}, err
 			}
 			x, y := x, y
-			// The student m takes standardised inputs, unlike the model that it was distilled from.
+			// If the input formats differ, m is a student. It takes standardised inputs, unlike the
+			// model that it was distilled from, so convert the synthetic rows.
 			if m.Schema.Inputs() != float.Schema.Inputs() {
 				if _, x, y, err = float.Statistics.Standardised(x, y); err != nil {
 					return model.Evaluation{}, err
@@ -175,7 +181,9 @@ func (rs *Rounds) publicEvaluator(
 			return task.EvaluateByBatch(t, predictor, m.Network.Outputs(), m.Statistics, rows,
 				owned.Before(rows)...), nil
 		}
-		// m is the served model, from before the job's schema was updated
+		// The schemas differ, so m is the currently served model, which was trained before the
+		// job's schema was changed. Evaluate it in terms of the job's current model, so that the
+		// two can be compared.
 		own, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return e, err

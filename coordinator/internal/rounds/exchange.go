@@ -19,9 +19,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Any coordinator accepts the small protocol messages of masked rounds. It verifies a message,
-// relays it to the leader, and replies from its own replica and blob store once the next step has
-// started.
+// In a masked round, a node may send its secure aggregation messages to any coordinator. That
+// coordinator verifies each message and relays it to the leader. Once the round has reached its
+// next step, the coordinator replies to the node from its own copy of the replicated state and its
+// own blob store.
 
 const (
 	stepKeys    = choirv1.Step_STEP_KEYS
@@ -31,12 +32,13 @@ const (
 	stepUnmask  = choirv1.Step_STEP_UNMASK
 )
 
-// maxExchangeBytes is the maximum size of a message, including the overhead of encrypting it to the
-// coordinators.
+// maxExchangeBytes is the maximum size of a node's secure aggregation message, including the
+// overhead of encrypting it to the coordinators.
 const maxExchangeBytes = secagg.MaxMessage + 4<<10
 
-// CheckExchange rejects a request that is invalid regardless of the state of its round. Like all
-// errors in this file, its errors carry gRPC status codes.
+// CheckExchange checks that a node's secure aggregation request is well formed. It does not check
+// the request against the state of the round. Like all errors in this file, its errors carry gRPC
+// status codes.
 func CheckExchange(req *choirv1.ExchangeRequest) error {
 	switch n := len(req.GetMessage()); {
 	case req.GetKey() == nil || req.Step < stepKeys || req.Step > stepProbe:
@@ -57,8 +59,9 @@ func stepName(step choirv1.Step) string {
 		stepConfirm: "confirm", stepUnmask: "unmask", stepProbe: "probe"}[step]
 }
 
-// AcceptingStep returns the step that the round must be in for the leader to accept the message in
-// req. It returns STEP_UNSPECIFIED for shares sent in advance, which are kept for the next round.
+// AcceptingStep returns the step that a masked round must be in for the leader to accept the
+// message in req. It returns STEP_UNSPECIFIED for secret shares that a node sends in advance,
+// because only the next round can accept those.
 func AcceptingStep(req *choirv1.ExchangeRequest) choirv1.Step {
 	switch {
 	case req.Ahead && req.Step == stepKeys:
@@ -71,9 +74,9 @@ func AcceptingStep(req *choirv1.ExchangeRequest) choirv1.Step {
 	return req.Step
 }
 
-// Reply returns the response to a node's request in a masked round: either the input for the next
-// step, or notice that the round is over for the node. It returns nil until the round has moved
-// past the request's step.
+// Reply returns the response to a node's request in a masked round. The response holds the data
+// that the node needs for the next step, or states that the round is over for this node. Reply
+// returns nil if there is no response yet, because the round is still in the request's step.
 func (rs *Rounds) Reply(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
@@ -108,8 +111,8 @@ func (rs *Rounds) Reply(
 	return reply, nil
 }
 
-// whyUncounted explains why a masked round does not count a node's update. It returns "" if the
-// round has counted the update or may still do so.
+// whyUncounted explains why a node's update is not included in the sum of a masked round. It
+// returns "" if the update is included or may still be.
 func whyUncounted(r *state.Round, node string) string {
 	group, i, placed := r.Masks.Place(node)
 	switch {
@@ -140,8 +143,8 @@ func whyUncounted(r *state.Round, node string) string {
 	return ""
 }
 
-// request returns the message that a group member needs in order to perform a step. The round must
-// have reached that step.
+// request returns the data that a node needs in order to perform a step of a masked round, such as
+// the keys of the other members of its group. The round must have reached that step.
 func (u *maskedSetup) request(
 	ctx context.Context, r *state.Round, node string, step choirv1.Step,
 ) ([]byte, error) {
@@ -196,8 +199,8 @@ func (rs *Rounds) Deliver(
 	return err == nil, nil
 }
 
-// Receive verifies and stores a message that another coordinator has relayed. It drops a message
-// that the round no longer needs.
+// Receive verifies and stores a node's secure aggregation message that another coordinator has
+// relayed to the leader. It drops the message if the round no longer needs it.
 func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.ExchangeRequest) error {
 	if err := CheckExchange(req); err != nil {
 		return err
@@ -221,7 +224,8 @@ func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.Exchang
 	return err
 }
 
-// storeMessage puts a message into the mailbox, unless its attempt has ended in the meantime.
+// storeMessage stores a node's verified message in the leader's memory (the mailbox). If the
+// attempt has ended in the meantime, it deletes all messages of that attempt instead.
 func (rs *Rounds) storeMessage(job string, r *state.Round, node string, l nodeMessage) {
 	if l.probe {
 		node = probeSlot(node)
@@ -260,8 +264,9 @@ func (rs *Rounds) verifyMessage(
 		return u.readProbe(ctx, r, node, req.Message)
 	case stepUnmask:
 		l.message, wrong = rs.epochs.Unseal(req.Message)
-		// This coordinator joined after the round started, or after the node last fetched the
-		// roster.
+		// The node's shares may not be encrypted to this coordinator. That happens if the
+		// coordinator joined after the round started, or after the node last fetched the roster. It
+		// is not the node's fault, so ask the node to use another coordinator.
 		if !rs.CanDecrypt(s, r) || errors.Is(wrong, seal.ErrRecipient) {
 			return l, status.Errorf(codes.Unavailable,
 				"exchange: coordinator %s cannot decrypt these secret shares; send them to another coordinator",
@@ -312,9 +317,9 @@ func (rs *Rounds) CanDecrypt(s *state.State, r *state.Round) bool {
 		func(k state.NamedKey) bool { return k.Coordinator == rs.Name })
 }
 
-// NoteDeclines records the tasks that a node has declined. If the node reports that a peer's
-// encrypted shares are invalid, an incident is recorded for both nodes, because nobody else can
-// determine which of them is faulty.
+// NoteDeclines records the tasks that a node has declined. In a masked round, a node may decline
+// because another node sent it invalid secret shares. An incident is then recorded for both nodes.
+// The shares are encrypted, so the coordinators cannot determine which of the two is faulty.
 func (rs *Rounds) NoteDeclines(s *state.State, node string, declines []*choirv1.Decline) {
 	rs.presence.Declines.Note(s, node, declines)
 	for _, d := range declines[:min(len(declines), presence.MaxDeclines)] {

@@ -15,12 +15,12 @@ import (
 // A masked job sums its evaluations and statistics over fixed sets of nodes. Package state enforces
 // the rules for these sets, and the leader forms them.
 
-// planSets reports whether a job's next round is the first to use fixed sets, and returns the
-// available nodes that the round may invite.
+// planSets returns the available nodes that a masked job's next round may invite. It also reports
+// whether that round is the job's first to use fixed sets.
 //
-// Nodes with an older protocol version cannot contribute to a set's evaluation. If there are too
-// few of them to form their own set, they are not invited to rounds that would put them in a set
-// with newer nodes.
+// Nodes with an older protocol version cannot contribute to the evaluation of a fixed set. If there
+// are too few such nodes to form their own set, they would have to share a set with newer nodes. To
+// avoid that, they are not invited to rounds that would put them in such a set.
 func planSets(
 	s *state.State, j *state.Job, all presence.Statuses, nodes selection,
 ) (begins bool, free []string) {
@@ -44,8 +44,8 @@ func planSets(
 	return j.Grouping == 0, free
 }
 
-// nextWholeSets returns the fixed sets that must be complete in a job's next round. Such a set
-// participates with all its members or not at all.
+// nextWholeSets returns the job's fixed sets if its next round requires complete sets, and nil
+// otherwise. In such a round, a set participates with all of its members or not at all.
 func nextWholeSets(j *state.Job) [][]string {
 	if len(j.Fixed) == 0 {
 		return nil
@@ -54,8 +54,9 @@ func nextWholeSets(j *state.Job) [][]string {
 	return j.WholeIn(kind, key.GetRound())
 }
 
-// barredSuccessors returns the nodes that cannot be invited because they have taken over the rows
-// of a member of a fixed set. It returns nil unless the job's next round requires complete sets.
+// barredSuccessors returns the nodes that have taken over the rows of a fixed set's member, and
+// therefore cannot be invited. If they formed a new set, its sum could be subtracted from that of
+// the existing set. The result is nil unless the job's next round requires complete sets.
 func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	if len(nextWholeSets(j)) == 0 {
 		return nil
@@ -63,8 +64,9 @@ func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	return s.Successors(j)
 }
 
-// formGroups forms the masking groups and fixed sets for this round. It can also form them for the
-// next round, if both rounds are of the same kind.
+// formGroups assigns the nodes that have sent their keys to masking groups and fixed sets. It is
+// used for the current round. It is also used to prepare the next round, which must then be of the
+// same kind, such as training.
 func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcement) (k fixedKeys) {
 	s := m.Replica.State()
 	j, terms, own := s.Jobs[m.job], updatecodec.Terms(m.declared.Masks), m.initial.Masks
@@ -86,10 +88,10 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 	return k
 }
 
-// evaluates reports whether enough nodes have sent their keys for the round to produce an
-// evaluation. Reaching the goal is not sufficient, because the first nodes to respond may leave
-// most fixed sets incomplete. The round therefore waits until the members of complete sets make up
-// half of the goal.
+// evaluates reports whether enough nodes have sent their keys for a masked round to produce an
+// evaluation. A fixed set contributes an evaluation only if all of its members participate. The
+// first nodes to respond may reach the round's goal and still leave most sets incomplete. The round
+// therefore waits until the members of complete sets make up half of the goal.
 func (m maskedAggregation) evaluates(
 	r *state.Round, k fixedKeys, nodes []*secagg.Announcement,
 ) bool {
@@ -106,8 +108,8 @@ func (m maskedAggregation) evaluates(
 	return !r.Masks.Apart() || inSets >= want || validating < want
 }
 
-// setsOf returns the fixed sets within each group of a round. The round's sharers must have been
-// committed.
+// setsOf returns the fixed sets within each group of a masked round. Call it only after the round
+// has committed which members distributed their secret shares.
 func setsOf(r *state.Round) [][]secagg.Set {
 	sets := make([][]secagg.Set, len(r.Masks.Groups))
 	for i, g := range r.Masks.Groups {
@@ -118,8 +120,8 @@ func setsOf(r *state.Round) [][]secagg.Set {
 	return sets
 }
 
-// setWithin returns the fixed set within which a node masks its evaluation, as a bitmask of its
-// group's members. It returns 0 if the node is in no set.
+// setWithin returns the fixed set with which a node's evaluation is summed in round r. The set is a
+// bitmask over the members of the node's group. It returns 0 if the node is in no set.
 func setWithin(r *state.Round, node string) uint64 {
 	group, member, _ := r.Masks.Place(node)
 	for _, set := range r.Masks.Groups[group].Sets {

@@ -10,8 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// explainSets records the reason if a round that sums evaluations over fixed sets has produced no
-// evaluation.
+// explainSets is called for a round whose evaluations are summed over fixed sets. If the round has
+// produced no evaluation, it records the reason for the job's status.
 func (u *unmasking) explainSets() {
 	j := u.Replica.State().Jobs[u.job]
 	u.reports.edit(u.job, func(r *stepReport) {
@@ -67,9 +67,9 @@ func regroupFix(j *state.Job) string {
 	return "start these nodes or, if they are permanently gone, see choir job regroup " + j.Name
 }
 
-// WithoutSet returns status notes about the present nodes that will not get a fixed set in job j
-// without an operator's action. It skips the nodes in leftOut, which are excluded for other reasons
-// and need a different fix.
+// WithoutSet returns notes for a job's status about online nodes that cannot join a fixed set until
+// an operator acts. It skips the nodes in leftOut, which are excluded for other reasons and need a
+// different fix.
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (notes []string) {
@@ -101,14 +101,14 @@ func WithoutSet(
 	return notes
 }
 
-// withoutSet returns the three kinds of nodes that WithoutSet reports:
+// withoutSet returns the online nodes that cannot join a fixed set, in three lists:
 //
-//   - New nodes that are too few to form their own set.
-//   - Nodes that replace a member of a set.
-//   - Nodes whose values would be exposed in any set, because the other members have sent unmasked
-//     reports.
+//   - newcomers: new nodes that are too few to form their own set.
+//   - moved: nodes that have taken over the rows of a set's member.
+//   - exposed: nodes that no set could hide. The other members have sent unmasked reports, which
+//     could be subtracted from the set's sum.
 //
-// Regrouping helps only the first two kinds.
+// The command choir job regroup solves the problem only for the first two lists.
 func withoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (newcomers, moved, exposed []string) {

@@ -19,16 +19,23 @@ const surveyInterval = 500 * time.Millisecond
 // A stepRequest describes which nodes one step of a round waits for, and when it has enough
 // responses.
 type stepRequest struct {
-	step     choirv1.Step // unspecified in an unmasked round, which has only one step
-	nodes    []string
-	fresh    bool // the step started under this leader, so response times are valid
-	adopted  bool // see presence.Step.Adopted
+	// step is the step of the secure aggregation protocol. It is STEP_UNSPECIFIED in an unmasked
+	// round, which has only one step.
+	step  choirv1.Step
+	nodes []string
+	// fresh is true if the current leader saw the step start, and can therefore measure the nodes'
+	// response times.
+	fresh bool
+	// adopted is true if the round reuses keys that were prepared in the previous round; see
+	// presence.Step.Adopted.
+	adopted  bool
 	answered func(r *state.Round, node string) bool
 	// evaluate returns the nodes that the step still waits for, and reports whether the round could
 	// continue without them. The silent argument lists the nodes that have not responded, and the
 	// pending argument lists those among them that may still respond.
 	evaluate func(r *state.Round, silent, pending []string) (awaited []string, enough bool)
-	timeout  time.Duration // overrides the job's time limit unless it is 0
+	// timeout is the time limit for this step. 0 means that the job's time limit applies.
+	timeout time.Duration
 }
 
 // gatherResult describes how the wait for a step's responses ended.
@@ -38,9 +45,9 @@ type gatherResult struct {
 	lost   func(node string) bool // reports whether a node has declined or left
 }
 
-// gather waits for the nodes' responses to one step. It waits for their usual response time, and
-// then for as long as they make progress, up to the job's time limit. The clock restarts under a
-// new leader.
+// gather waits for the nodes' responses to one step of a round. It first waits for a period that is
+// based on their previous response times. After that, it waits only while they make progress, up to
+// the job's time limit. If the leader changes, the new leader starts these timers from zero.
 func (rs *Rounds) gather(
 	ctx context.Context, job string, r *state.Round, q stepRequest,
 ) (gatherResult, error) {

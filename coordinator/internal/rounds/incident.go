@@ -23,8 +23,9 @@ type incidents struct {
 	recording map[offence]bool
 }
 
-// record commits an incident in the background, so that the response to the node is not delayed. It
-// skips incidents that the audit log already contains or would not record.
+// record commits an incident to the audit log in the background, so that the response to the node
+// is not delayed. It does nothing if the log already has this incident or would ignore it; see
+// isNewOffence.
 func (in *incidents) record(key attempt.ID, node, reason string, first, second []byte) {
 	o := offence{key, node, reason}
 	in.mu.Lock()
@@ -58,9 +59,10 @@ type offence struct {
 	node, reason string
 }
 
-// isNewOffence reports whether the audit log would record an offence. The log records a node's
-// first offence in the job's latest attempt, and after that only more serious ones, such as sending
-// two different updates (equivocation).
+// isNewOffence reports whether the audit log would record a node's protocol violation. The log
+// accepts violations only for a job's latest attempt. It records a node's first violation in that
+// attempt, and a further violation only if it is more serious, such as sending two different
+// updates.
 func isNewOffence(s *state.State, o offence) bool {
 	j, ok := s.Jobs[o.id.Job]
 	if !ok {

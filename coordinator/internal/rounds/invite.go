@@ -18,13 +18,14 @@ import (
 )
 
 const (
-	// defaultPresentPercent is the default percentage of recently seen nodes that must be present
-	// before a round without a goal opens.
+	// A round without a goal opens only once a percentage of the recently seen nodes is online.
+	// defaultPresentPercent is the default for that percentage.
 	defaultPresentPercent = 50
 	DefaultSeenWindow     = state.DefaultSeen // default for SeenWindow
 )
 
-// SeenWindow returns how long after its last call a node still counts as recently seen for a job.
+// SeenWindow returns how long a job treats a node as recently seen after the node's last call. A
+// round without a goal waits until a percentage of the recently seen nodes is online.
 func SeenWindow(job *choirv1.JobSpec) time.Duration {
 	return cmp.Or(time.Duration(job.SeenMs)*time.Millisecond, DefaultSeenWindow)
 }
@@ -32,26 +33,31 @@ func SeenWindow(job *choirv1.JobSpec) time.Duration {
 // selection describes the nodes that are available for a job's next round.
 type selection struct {
 	free []string // nodes that can be invited now, sorted by name
-	need int      // minimum number of free nodes to open the round
-	// The coming field counts the absent nodes that are expected shortly, because they participated
-	// in the last round or because the job has only just started.
-	coming   int
-	seen     int // recently seen nodes that could participate if present
+	need int      // need is the number of nodes that must be available for the round to open.
+	// The coming field is the number of offline nodes that are expected to connect shortly. Either
+	// they participated in the last round, or the job has only just started.
+	coming int
+	// seen is the number of recently seen nodes that are able to participate, including those that
+	// are offline now.
+	seen     int
 	excluded []*choirv1.NodeDecline
-	// The preparing field counts the present nodes that are still fetching the job's encoder or
-	// encoding their texts. The ready field counts the nodes that could be invited.
+	// The preparing field is the number of online nodes that are still fetching the job's text
+	// encoder or encoding their texts. The ready field is the number of nodes that could be
+	// invited.
 	preparing, ready int
 }
 
-// enough reports whether a round can open, given how long it has waited. A round waits for nodes
-// that are expected shortly, but not for other absent nodes.
+// enough reports whether enough nodes are available to open a round. If further nodes are expected
+// to connect shortly, it returns false until the round's goal is reached or the job's wait time has
+// passed. The waited argument is how long the round has waited so far.
 func (n *selection) enough(job *choirv1.JobSpec, waited time.Duration) bool {
 	full := job.Goal > 0 && len(n.free) >= int(job.Goal)
 	return len(n.free) >= n.need &&
 		(full || n.coming == 0 || waited >= time.Duration(job.WaitMs)*time.Millisecond)
 }
 
-// selection classifies the nodes that a job may invite according to their status.
+// selection determines which of a job's eligible nodes can be invited to its next round, which are
+// expected shortly, and which are excluded.
 func (rs *Rounds) selection(
 	s *state.State, j *state.Job, job *choirv1.JobSpec, key *choirv1.RoundKey, all presence.Statuses,
 	waited time.Duration,
@@ -61,7 +67,9 @@ func (rs *Rounds) selection(
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
 		func(n string) bool { return barred[n] })
 	last, tried := lastClosed(j), failedEarlier(j, key.Round)
-	var again []string // nodes that can be invited but sent no update in an earlier attempt
+	// again lists the available nodes that sent no update in an earlier attempt at this round. They
+	// are invited again only after a delay, and normally only if the round needs them.
+	var again []string
 	for _, name := range eligible {
 		one, known := all[name]
 		if reason := exclusionReason(job, one); known && reason != nil {
@@ -82,9 +90,12 @@ func (rs *Rounds) selection(
 			if isExpectedSoon(last, name, known, waited) {
 				out.coming++
 			}
-		case one.Working == job.Name: // still working on an earlier round
+		// The node is still working on an earlier task of this job, so it cannot be invited yet.
+		case one.Working == job.Name:
 			if j.Current().Adopted() && key.Attempt > j.Past+1 && waited < presence.MoveTime {
-				out.coming++ // it will be free once it learns that the last attempt failed
+				// The node's task belongs to an attempt that has just failed. The node will be
+				// available as soon as it is notified of the failure.
+				out.coming++
 			}
 		case tried[name]:
 			again = append(again, name)
@@ -94,13 +105,16 @@ func (rs *Rounds) selection(
 	}
 	out.ready = len(out.free) + len(again)
 	switch {
-	case rs.Config.Available != nil: // an experiment selects the nodes and needs all of them
+	// In an experiment, Config.Available selects the nodes for each round, and the round waits for
+	// all of them.
+	case rs.Config.Available != nil:
 		out.need = max(out.need, len(eligible))
 	case job.Goal == 0:
 		out.need = max(out.need, requiredPresent(job, out.seen))
 	}
 	whole := countInWholeGroups(j, out.free, func(string) bool { return true })
-	// Nodes that missed the last attempt because they were preparing can be invited again.
+	// The last attempt may have failed only because some nodes were still preparing the job's text
+	// encoder. In that case, invite them again even if enough other nodes are available.
 	prepared := j.Forgiven+1 == key.Attempt && len(state.EncoderBlobs(job)) > 0
 	if (len(out.free) < out.need || whole < int(job.MinimumCohort) || prepared) &&
 		waited >= retryDelay(j, key.Attempt-j.Past) {
@@ -110,10 +124,11 @@ func (rs *Rounds) selection(
 	return out
 }
 
-// countInWholeGroups returns how many of the given nodes, which must be sorted, a round could use.
-// Without fixed sets, it counts every node that satisfies the able predicate. With fixed sets, it
-// counts the members of complete sets, plus the new nodes if there are enough of them to form a
-// set.
+// countInWholeGroups returns how many of the given nodes a job's next round could use. The nodes
+// must be sorted, and only those that satisfy the able predicate are considered.
+//
+// If the round requires complete fixed sets, a node is counted only if all members of its set are
+// available. Nodes that belong to no set are counted if there are enough of them to form a new set.
 func countInWholeGroups(j *state.Job, nodes []string, able func(node string) bool) int {
 	return countInWhole(nextWholeSets(j), j.SmallestSet(), nodes, able)
 }
@@ -139,9 +154,10 @@ func countInWhole(fixed [][]string, smallest int, nodes []string, able func(stri
 	return n + newcomers
 }
 
-// retryDelay returns how long a repeated attempt waits for other nodes before it reinvites the
-// nodes that sent no update. With fixed sets the number of attempts is unlimited, so the delay
-// grows to 15 minutes.
+// retryDelay returns how long the leader waits before it invites nodes again that sent no update in
+// an earlier attempt. The delay gives other nodes time to become available, and grows with each
+// attempt. A round that requires complete fixed sets is retried indefinitely, so its delay grows to
+// 15 minutes.
 func retryDelay(j *state.Job, attempt uint32) time.Duration {
 	n := time.Duration(min(attempt, 20))
 	if len(nextWholeSets(j)) > 0 {
@@ -150,12 +166,14 @@ func retryDelay(j *state.Job, attempt uint32) time.Duration {
 	return n * n * 250 * time.Millisecond
 }
 
-// requiredPresent returns how many of the recently seen nodes a round without a goal needs.
+// requiredPresent returns how many nodes must be online before a round without a goal opens. This
+// is a percentage of seen, the number of recently seen nodes.
 func requiredPresent(job *choirv1.JobSpec, seen int) int {
 	return (seen*int(cmp.Or(job.PresentPercent, defaultPresentPercent)) + 99) / 100
 }
 
-// exclusionReason returns why a job does not invite a present node, or nil if it may.
+// exclusionReason returns the reason why a node cannot be invited to a job even if it is online. It
+// returns nil if the node can be invited.
 func exclusionReason(job *choirv1.JobSpec, one presence.Status) *reasons.Reason {
 	if err := CheckProtocol(job, one.Protocol); err != nil {
 		return reasons.Plain(err.Error())
@@ -174,20 +192,23 @@ func lastClosed(j *state.Job) *state.Round {
 }
 
 // failedEarlier returns the nodes that sent no update in an abandoned attempt at the given round.
-// It ignores attempts from before a restore.
+// It ignores attempts that were made before the federation was restored from a backup.
 func failedEarlier(j *state.Job, number uint64) map[string]bool {
 	tried := map[string]bool{}
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Number != number || r.Phase != state.PhaseAbandoned || r.Attempt <= j.Past {
 			break
 		}
-		if r.Adopted() { // it used groups prepared in advance, so let its nodes retry with fresh keys
+		// This attempt used keys that were prepared during the previous round, and may have failed
+		// for that reason. Do not list its nodes, so that they can retry with fresh keys.
+		if r.Adopted() {
 			break
 		}
 		whole := len(j.WholeIn(r.Kind, r.Number)) > 0
 		for _, name := range r.Cohort {
-			// Rounds with fixed sets are retried indefinitely, so they need a backoff even if the
-			// attempt failed after its updates were accepted.
+			// A round that requires complete fixed sets is retried indefinitely. If such an attempt
+			// failed after it had collected its updates, list all of its nodes, so that the next
+			// attempt is still delayed.
 			if _, counted := r.Accepted[name]; !counted || whole && r.CutAt > 0 {
 				tried[name] = true
 			}
@@ -196,9 +217,9 @@ func failedEarlier(j *state.Job, number uint64) map[string]bool {
 	return tried
 }
 
-// isExpectedSoon reports whether an absent node is likely to call shortly. A node from the last
-// round may be switching away from a failed coordinator. Before the job's first round, a node that
-// has never been seen may be starting up.
+// isExpectedSoon reports whether an offline node is likely to connect shortly. A node that
+// participated in the last round may be switching over from a failed coordinator. Before the job's
+// first round, a node that has never been seen may be starting up.
 func isExpectedSoon(last *state.Round, node string, known bool, waited time.Duration) bool {
 	if last == nil {
 		return !known
@@ -243,7 +264,10 @@ func (rs *Rounds) survey(
 ) presence.Statuses {
 	within := SeenWindow(job)
 	if lastClosed(j) == nil {
-		within = presence.Retention // distinguishes absent nodes from nodes that were never seen
+		// Before the job's first round, fetch every node that has ever been seen. The round waits
+		// briefly for nodes that have never connected, but not for nodes that are known to be
+		// offline.
+		within = presence.Retention
 	}
 	return rs.Survey(ctx, s, j, within)
 }

@@ -35,10 +35,14 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		case rs.updateIsDue(ctx, rs.Replica.State(), j):
 			err = rs.ProposeAsLeader(ctx, state.BeginUpdate(job, rs.Config.Now().UnixMilli(), term))
 		case j.Wakes > 0:
-			rs.vectors.prune(rs.Replica.State()) // a job update may have replaced a public dataset
+			// The job is waiting for its next run. A change to its settings may have replaced a
+			// public dataset, so free the cached text embeddings that are no longer needed.
+			rs.vectors.prune(rs.Replica.State())
 			err = rs.awaitNextRun(ctx, term, j)
 		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
-			err = abandon(tooLarge) // the job fails; an operator can continue it later
+			// The job does not fit in this coordinator's memory, so it fails. An operator can
+			// continue it later.
+			err = abandon(tooLarge)
 		case more || j.Active() != nil:
 			err = rs.round(ctx, term, job)
 			if spent := (*budgetError)(nil); errors.As(err, &spent) {
@@ -57,7 +61,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			lastLogged = ""
 			continue
 		}
-		if text := err.Error(); text != lastLogged { // log a repeated error once
+		if text := err.Error(); text != lastLogged { // Log an error only once if it repeats.
 			lastLogged = text
 			log.Warn("round did not complete", "error", err)
 		}
@@ -81,7 +85,8 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 	var reason *abandonError
 	switch {
 	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
-		// Another job used up the remaining budget. The next iteration calls endExhausted.
+		// Another job has used up the remaining privacy budget. Do nothing here: RunJob tries
+		// again, finds the budget spent and calls endExhausted.
 	case r != nil && errors.As(cause, &reason):
 		c := &choirv1.AbandonRound{Key: r.Key(job), Term: r.Term,
 			Spent: rs.invitedExhaustedNode(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
@@ -93,7 +98,9 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 		}
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})
-	case r == nil && errors.Is(cause, state.ErrBudget): // this ends even a recurring job
+	// The round could not open because too few nodes have privacy budget left, and waiting will not
+	// help. End the job, even if it is a recurring job.
+	case r == nil && errors.Is(cause, state.ErrBudget):
 		err = rs.ProposeAsLeader(ctx, rs.endJob(job, state.JobFailed, abandonReason(cause), term))
 	case r == nil && errors.As(cause, &reason):
 		end := rs.endJob(job, state.JobFailed, abandonReason(cause), term)

@@ -26,7 +26,7 @@ type jobCache struct {
 type cachedJob struct {
 	spec   []byte
 	began  uint64
-	done   chan struct{} // closed when the fields below are set
+	done   chan struct{} // done is closed once parsed and err have been set.
 	parsed *ParsedJob
 	err    error
 }

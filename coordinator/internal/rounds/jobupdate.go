@@ -16,9 +16,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PrepareUpdate validates an update to job j and fills in the rest of cmd. It records whether the
-// update changes the model's shape or renews the statistics. It also copies the job's original
-// starting model into cmd.Spec.
+// PrepareUpdate validates a change to the settings of job j (choir job update) and fills in the
+// rest of cmd. It records whether the change alters the model's shape, and whether the job may
+// collect its column statistics again. It also copies the job's original starting model into
+// cmd.Spec.
 func (rs *Rounds) PrepareUpdate(
 	ctx context.Context, j *state.Job, cmd *choirv1.SubmitJob, req *choirv1.SubmitJobRequest,
 ) error {
@@ -48,7 +49,9 @@ func (rs *Rounds) PrepareUpdate(
 	if err != nil {
 		return err
 	}
-	if len(changes) > 0 && !req.Narrow { // an update without changes withdraws a pending update
+	// Check the schema only if the settings change. Submitting the current settings again is how an
+	// operator withdraws a pending change.
+	if len(changes) > 0 && !req.Narrow {
 		if err := rs.checkNotNarrower(ctx, j, now); err != nil {
 			return err
 		}
@@ -63,7 +66,8 @@ func (rs *Rounds) PrepareUpdate(
 		cmd.Reshapes && (len(b.GetStart()) == 0 || !b.Comparable)
 	cmd.Renews = now.Declared.Guarded() && now.Schema != nil &&
 		(j.MayRenew() || req.RenewStatistics || mustRenew)
-	// reuse the stored spec, which another version may have encoded differently
+	// The settings are unchanged, so reuse the stored specification. Another version of choir may
+	// have encoded the same settings differently.
 	if len(changes) == 0 && cmd.Renews == j.Renews {
 		cmd.Spec = j.MustSpec()
 		cmd.Spec.Rounds = cmd.Spec.EveryRounds
@@ -71,8 +75,9 @@ func (rs *Rounds) PrepareUpdate(
 	return nil
 }
 
-// checkNotNarrower rejects an update whose schema omits part of the job's latest schema. The usual
-// cause is that the job file still names the schema from before an earlier update.
+// checkNotNarrower returns an error if a job's new settings (next) omit part of its latest schema.
+// The usual cause is that the schema was extended earlier, but the job file still names the old
+// schema.
 func (rs *Rounds) checkNotNarrower(ctx context.Context, j *state.Job, next *ParsedJob) error {
 	specs := j.Specs()
 	spec := specs[len(specs)-1]
@@ -103,8 +108,8 @@ func (rs *Rounds) loadSchema(ctx context.Context, spec *choirv1.JobSpec) error {
 
 const newJobHint = "submit a new job with a different name"
 
-// checkSameTask rejects an update that changes the job's table, label or unit, or that adds or
-// removes its schema.
+// checkSameTask returns an error if a job's new settings (next) change its table, label or unit, or
+// add or remove its schema.
 func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 	was, now := p.Schema, next.Schema
 	switch {
@@ -128,7 +133,8 @@ func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 	return nil
 }
 
-// checkShape rejects changes to the model's architecture that an update is not allowed to make.
+// checkShape returns an error if a job's new settings (next) change the model's architecture in a
+// way that requires a new job.
 func (p *ParsedJob) checkShape(next *ParsedJob) error {
 	trainer := p.Declared.Family.Has(capability.Trainer) ||
 		next.Declared.Family.Has(capability.Trainer)
@@ -173,14 +179,15 @@ func (p *ParsedJob) reshapedBy(next *ParsedJob) bool {
 		was.Unseen != now.Unseen || was.Alert != now.Alert || was.Unsure != now.Unsure)
 }
 
-// hasOutgrown reports whether the job's models can be compared with m, a model that has an older
-// schema.
+// hasOutgrown reports whether the job's models can still be compared with model m, although m was
+// trained with an older schema.
 func (p *ParsedJob) hasOutgrown(m *model.Model) bool {
 	return p.Schema != nil && m.Schema != nil && review.Comparable(p.Schema, m.Schema)
 }
 
-// updateBegins returns when a job's pending update takes effect, in Unix milliseconds. It returns 0
-// if there is no pending update, if the update is blocked, or while a run is in progress.
+// updateBegins returns when a pending change to a job's settings takes effect, in Unix
+// milliseconds. It returns 0 if there is no pending change, if the change is blocked, or while a
+// run is in progress.
 func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job) int64 {
 	if j.Update == nil || !j.BetweenRuns() || rs.whyUpdateWaits(ctx, s, j) != "" {
 		return 0
@@ -192,20 +199,21 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		return now
 	case j.Declared().Privacy.Protects():
 		return j.Wakes
-	// an operator has requested an immediate run, regardless of the interval
+	// An operator has requested an immediate run, so the new settings apply now, regardless of the
+	// interval between runs.
 	case j.Wakes <= j.Ending.Time:
 		return now
 	case trial, j.Ending.Failed+j.Ending.Held > 0, j.Why().Is(reasons.OnHold),
 		s.HeldByRecall(j):
-		// A trial is due, or the job is failing or on hold. Apply the update at once,
-		// because it may fix the problem.
+		// A trial is due, or the job is failing or on hold. Apply the new settings at once, because
+		// they may fix the problem.
 		return now
 	}
 	return max(j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs), 1)
 }
 
-// NextRun returns when an idle recurring job starts its next run, in Unix milliseconds. A pending
-// update may change that time. It returns 0 if the job is not idle.
+// NextRun returns when an idle recurring job starts its next run, in Unix milliseconds. It takes a
+// pending change to the job's settings into account. It returns 0 if the job is not idle.
 func (rs *Rounds) NextRun(ctx context.Context, s *state.State, j *state.Job) int64 {
 	if j.Shown() != state.JobResting {
 		return 0
@@ -213,14 +221,16 @@ func (rs *Rounds) NextRun(ctx context.Context, s *state.State, j *state.Job) int
 	return cmp.Or(rs.updateBegins(ctx, s, j), j.Wakes)
 }
 
-// updateIsDue reports whether a job's update takes effect now.
+// updateIsDue reports whether a pending change to a job's settings should take effect now.
 func (rs *Rounds) updateIsDue(ctx context.Context, s *state.State, j *state.Job) bool {
 	at := rs.updateBegins(ctx, s, j)
 	return at > 0 && at <= rs.Config.Now().UnixMilli()
 }
 
-// whyUpdateWaits is like State.WhyUpdateWaits but also checks the nodes' live status. The update
-// waits if too few nodes run a version of choir that supports the first run after the update.
+// whyUpdateWaits explains why a pending change to a job's settings cannot take effect yet, or
+// returns "" if it can. In addition to the checks of State.WhyUpdateWaits, it checks the nodes'
+// current status. Enough nodes must run a version of choir that supports the first run with the new
+// settings.
 func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.Job) string {
 	if why := s.WhyUpdateWaits(j); why != "" || !j.BetweenRuns() || !j.UpdateNeedsPlan() {
 		return why
@@ -234,12 +244,12 @@ func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.J
 		"upgrade " + firstNames(older)
 }
 
-// isHeldByUpdate reports whether a job must not open a round until its pending update has taken
-// effect.
+// isHeldByUpdate reports whether a job must not open a round until a pending change to its settings
+// has taken effect.
 func isHeldByUpdate(j *state.Job) bool { return j.Update.Binds() || j.Update.AwaitsRegrouping() }
 
-// WhyHeldByUpdate explains why a job is blocked by its pending update. It returns "" if the job is
-// not blocked.
+// WhyHeldByUpdate explains why a pending change to a job's settings prevents the job from opening a
+// round. It returns "" if the job is not blocked in this way.
 func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.Job) string {
 	if !isHeldByUpdate(j) || !HasWork(j) || j.Active() != nil {
 		return ""
@@ -255,8 +265,8 @@ func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.
 		"effect; the update waits " + why
 }
 
-// DescribeUpdate describes what a job's pending update changes and when it takes effect. The result
-// is empty if no update is pending.
+// DescribeUpdate describes a pending change to a job's settings: what it changes and when it takes
+// effect. The result is empty if no change is pending.
 func (rs *Rounds) DescribeUpdate(
 	ctx context.Context, s *state.State, j *state.Job,
 ) (*choirv1.JobUpdate, error) {
@@ -285,9 +295,9 @@ func (rs *Rounds) DescribeUpdate(
 	return out, nil
 }
 
-// PreviewUpdate predicts, from the current state, how the first run after the update would start.
-// It records in the out argument whether the run would replace the served release and whether it
-// would train from scratch. It loads the served model.
+// PreviewUpdate predicts how a job's first run with its new settings would start. It sets
+// out.Replaces if the run would replace the served release without being compared with it. It sets
+// out.Anew if the run would train from scratch. It loads the served model to determine this.
 func (rs *Rounds) PreviewUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobUpdate,
 ) error {

@@ -8,8 +8,10 @@ import (
 // lazy builds a value on first use and caches it. If building fails, the next call tries again. The
 // zero value is ready to use.
 type lazy[T any] struct {
-	once  sync.Once
-	turn  chan struct{} // a mutex whose wait can be cancelled; guards the fields below
+	once sync.Once
+	// turn is a mutex that guards the fields below. It is a channel so that a caller can stop
+	// waiting when its context is cancelled.
+	turn  chan struct{}
 	built bool
 	value T
 }

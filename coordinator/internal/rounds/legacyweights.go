@@ -24,8 +24,9 @@ import (
 
 const (
 	maxWeightsPerCommand = 256 // maximum number of files in one command
-	// A command that was created before the switch to protocol version 4 may still be applied up to
-	// lateCommandGrace after the switch.
+	// A command that was created before the switch to protocol version 4 may be applied after the
+	// switch, and may add a model file without a weights digest. BackfillWeights therefore scans
+	// the log again after lateCommandGrace.
 	lateCommandGrace = time.Minute
 )
 
@@ -94,9 +95,10 @@ func (rs *Rounds) recordWeights(ctx context.Context, all []*choirv1.FileWeights)
 	return nil
 }
 
-// matchLegacyFiles checks whether a file that an operator has uploaded is a copy of any older model
-// files, and records the weights digest for each match. It returns the recall order that covers
-// these weights, or nil if there is none.
+// matchLegacyFiles checks whether a model that an operator has uploaded is a copy of a model file
+// from before protocol version 4. The audit log has no weights digest for such files, so it records
+// the digest for each match. If a recall order covers these weights, it returns that order.
+// Otherwise it returns nil.
 func (rs *Rounds) matchLegacyFiles(
 	ctx context.Context, m *model.Model, file []byte,
 ) (*audit.Order, error) {
@@ -107,7 +109,8 @@ func (rs *Rounds) matchLegacyFiles(
 	s := rs.Replica.State()
 	older, recall := legacyFiles(s), s.RecallOfWeights(weights)
 	if !protocol.WeightDigests.In(s.Speaks()) {
-		// The log cannot record weights digests yet, so only recalled files need to be matched.
+		// The federation's protocol version is too old to record weights digests. Matching then
+		// serves only to detect a copy of a recalled model, so skip all other files.
 		maps.DeleteFunc(older, func(id state.Digest, _ legacyFile) bool { return s.RecallOf(id) == nil })
 	}
 	var found []*choirv1.FileWeights
@@ -142,11 +145,12 @@ func legacyFiles(s *state.State) map[state.Digest]legacyFile {
 	}
 	for i := range s.Log.Size() {
 		raw := s.Log.Record(i)
-		// the kind follows the version; each is a one-byte varint
+		// Read the audit record's kind without decoding the whole record. A record starts with its
+		// version and its kind, which take one byte each.
 		if !slices.Contains(kinds, audit.Kind(raw[1])) {
 			continue
 		}
-		record, _ := audit.Decode(raw) // cannot fail: Apply encoded the record
+		record, _ := audit.Decode(raw) // cannot fail: state.Apply encoded the record
 		switch r := record.(type) {
 		case *audit.RoundClosed:
 			if r.Round > 0 {
@@ -198,11 +202,12 @@ func keptModels(s *state.State) map[state.Digest]bool {
 type modelMetadata struct {
 	name, unseen string
 	thresholds   model.Thresholds
-	job          string // set only in an external trainer's model
+	job          string // job is the job's name. Only the model of an external trainer contains it.
 }
 
-// matchingFiles returns those of the given older files that differ from model m only in their
-// metadata and variant name.
+// matchingFiles returns the digests of the older model files that have the same weights as model m.
+// The files themselves may have been deleted. It therefore encodes m with each plausible
+// combination of metadata and variant name, and looks up the resulting digest.
 func matchingFiles(
 	s *state.State, m model.Model, older map[state.Digest]legacyFile,
 ) (ids []state.Digest) {
@@ -215,7 +220,9 @@ func matchingFiles(
 			m.External.Job = c.job
 		}
 		for _, m.Variant = range []string{model.VariantFloat32, model.VariantStudent} {
-			file, err := m.Encode() // fails if the metadata is invalid for this model
+			// Encode fails if the guessed metadata is invalid for this model. That guess is then
+			// skipped.
+			file, err := m.Encode()
 			id := state.Digest(blob.ID(file))
 			if _, ok := older[id]; ok && err == nil && !slices.Contains(ids, id) {
 				ids = append(ids, id)
@@ -225,9 +232,9 @@ func matchingFiles(
 	return ids
 }
 
-// candidateMetadata returns the metadata that the jobs of the older files may have written into a
-// model. The settings of a deleted job are no longer available, so for such a job it tries both the
-// model's own settings and empty settings.
+// candidateMetadata returns guesses for the metadata in the older model files, based on the
+// settings of the jobs that produced them. The settings of a deleted job are no longer available.
+// For such a job it makes two guesses: the settings in model m, and empty settings.
 func candidateMetadata(
 	s *state.State, m *model.Model, older map[state.Digest]legacyFile,
 ) map[modelMetadata]bool {
@@ -250,7 +257,9 @@ func candidateMetadata(
 				thresholds: model.Thresholds{Alert: spec.Alert, Unsure: spec.Unsure}}}
 		}
 		for _, c := range tries {
-			if m.Schema == nil { // a model without a schema has no name
+			// A model without a schema stores no name or thresholds, so the only guess is empty
+			// metadata.
+			if m.Schema == nil {
 				c = modelMetadata{}
 			}
 			if m.External != nil {

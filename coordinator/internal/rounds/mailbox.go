@@ -8,9 +8,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// mailbox holds the nodes' messages for the current step of each masked round, one per node. It
-// exists only in the leader's memory; after a leader change, coordinators relay the messages again.
-// The zero value is an empty mailbox.
+// mailbox holds the secure aggregation messages that nodes have sent for the current step of each
+// masked round, one per node. It exists only in the leader's memory. After a leader change, the
+// other coordinators relay the messages again. The zero value is an empty mailbox.
 type mailbox struct {
 	notifier Notifier // notified of each new message
 
@@ -24,15 +24,22 @@ type stepMessages struct {
 	byNode map[string]nodeMessage
 }
 
-// nodeMessage is a node's verified message.
+// nodeMessage is a secure aggregation message from a node that has passed verification.
 type nodeMessage struct {
-	message []byte               // in the unmask step, this is decrypted and secret
-	keys    *secagg.Announcement // this round's keys (keys step) or the next round's (input step)
-	probe   bool                 // the message tests the node's masks; see probe.go
+	// message is the content of the message. In the unmask step it holds decrypted secret shares,
+	// which must be kept secret.
+	message []byte
+	// keys holds the public keys that the node has announced. In the keys step they are for this
+	// round, and in the input step they are for the next round.
+	keys *secagg.Announcement
+	// probe is true if the message is a test of whether the node computes its masks correctly; see
+	// probe.go.
+	probe bool
 }
 
-// put stores a message for a round's current step and drops the messages of earlier steps. It
-// replaces any earlier message from the same node, because a node that has restarted has new keys.
+// put stores a node's message for a round's current step and drops the messages of earlier steps.
+// If the node has already sent a message for this step, the new message replaces it. The node may
+// have restarted and generated new keys.
 func (m *mailbox) put(job string, r *state.Round, node string, l nodeMessage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,14 +15,15 @@ import (
 )
 
 // maskedAggregation sums updates with secure aggregation (package privacy/secagg), which reveals
-// only the sum of each group. Each step ends by committing a command; until then, the step's
-// messages are kept in the mailbox.
+// only the sum of each group. During each protocol step, the leader collects the nodes' messages in
+// memory (see mailbox). It then ends the step by committing a Raft command.
 type maskedAggregation struct {
 	leaderAttempt
 	setup *maskedSetup
 }
 
-// collect runs the keys, shares and input steps.
+// collect runs the first three steps of secure aggregation, in which the nodes send their keys,
+// their secret shares and their masked updates.
 func (m maskedAggregation) collect(ctx context.Context) error {
 	steps := []func(context.Context, *state.Round) error{
 		stepKeys: m.fixGroups, stepShares: m.fixSharers, stepInput: m.awaitInput}
@@ -36,7 +37,8 @@ func (m maskedAggregation) collect(ctx context.Context) error {
 	return nil
 }
 
-// combine runs the confirm and unmask steps.
+// combine runs the last two steps of secure aggregation. The nodes first confirm whose updates were
+// accepted, and then send the secret shares that unmask the sum.
 func (m maskedAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	if r := m.current(); r.Phase == state.PhaseCut {
 		m.Replica.AnnounceCommit()
@@ -47,8 +49,9 @@ func (m maskedAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 	return m.unmask(ctx, m.current())
 }
 
-// commit commits the command that ends a step. It announces the commit at once, because other
-// coordinators are holding node requests that wait for it.
+// commit commits the Raft command that ends a step of a masked round. It notifies the other
+// coordinators immediately, because they cannot reply to their waiting nodes until they have seen
+// the commit.
 func (m maskedAggregation) commit(ctx context.Context, cmd *choirv1.Command) error {
 	err := m.ProposeAsLeader(ctx, cmd)
 	if err == nil {
@@ -70,7 +73,8 @@ func (m maskedAggregation) gatherStep(
 		}
 	}
 	switch {
-	// the shares were sent in advance and only need to be relayed
+	// The nodes sent their secret shares during the previous round, so the other coordinators only
+	// need to relay them to the leader. Use a short timeout, and do not record response times.
 	case r.Adopted() && q.step == stepShares:
 		q.fresh, q.timeout = false, wrongShareGrace+time.Duration(len(q.nodes))*presence.NodeLoad
 	case r.Adopted() && q.step == stepInput:
@@ -80,8 +84,8 @@ func (m maskedAggregation) gatherStep(
 	return m.gather(ctx, m.job, r, q)
 }
 
-// fixGroups waits for nodes' keys until the groups that can be formed reach the round's goal, and
-// then commits the groups.
+// fixGroups runs the first step of a masked round. It waits for the nodes' public keys until enough
+// nodes can be placed in groups to reach the round's goal. It then commits the groups.
 func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error {
 	minCohort, enough := int(m.spec.MinimumCohort), false
 	end, err := m.gatherStep(ctx, r, stepRequest{nodes: r.Cohort,
@@ -93,7 +97,9 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 			refuses := m.presence.Declines.DeclinedFunc(m.Replica.State(), attempt.Of(m.key()), nil)
 			nodes := m.announcedKeys(r, refuses)
 			if len(nodes) < minCohort || enough && len(nodes) < int(r.Goal) {
-				return pending, enough // too few keys, so skip the expensive grouping
+				// Too few nodes have sent their keys for the wait to end, so skip the expensive
+				// work of forming groups.
+				return pending, enough
 			}
 			k := m.formGroups(m.setup.work, nodes)
 			enough = countMembers(k.roster) >= minCohort
@@ -126,8 +132,8 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
 }
 
-// announcedKeys returns the keys in the mailbox. It skips the nodes that satisfy the lost
-// predicate.
+// announcedKeys returns the public keys that the round's nodes have sent to the leader so far. It
+// skips the nodes for which the lost function returns true.
 func (m maskedAggregation) announcedKeys(
 	r *state.Round, lost func(string) bool,
 ) (nodes []*secagg.Announcement) {
@@ -177,8 +183,8 @@ func groupsOf(r *state.Round, k fixedKeys) *choirv1.FixGroups {
 	return c
 }
 
-// fixSharers waits for the members' encrypted secret shares, and commits the shares of each group
-// in which enough members sent them.
+// fixSharers runs the second step of a masked round. It waits for the group members' encrypted
+// secret shares. It then commits the shares of each group in which enough members have sent them.
 func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error {
 	end, err := m.gatherGroups(ctx, r, m.requiredReplies(r), 0)
 	if err != nil {
@@ -209,9 +215,9 @@ func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error
 	return err
 }
 
-// completeGroups returns the messages of each group that has enough of them, and the total number
-// of these messages. The entries of the other groups are nil. Messages from nodes that satisfy the
-// lost predicate are ignored.
+// completeGroups returns each group's messages for the current step, and the total number of
+// messages returned. A group's entry is nil if too few of its members have responded. Messages from
+// nodes for which the lost function returns true are ignored.
 func (m maskedAggregation) completeGroups(
 	r *state.Round, lost func(string) bool,
 ) (groups []secagg.Messages, n int) {
@@ -259,7 +265,8 @@ func (m maskedAggregation) confirm(ctx context.Context, r *state.Round) error {
 	if err != nil {
 		return err
 	}
-	// a signature stays valid after its node has left
+	// Use the signatures of all nodes. A signature remains valid even if its node has since gone
+	// offline.
 	signed, _ := m.completeGroups(r, func(string) bool { return false })
 	confirmed, n := make([]bool, len(signed)), 0
 	for group, messages := range signed {
@@ -318,9 +325,10 @@ func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 	return needs
 }
 
-// gatherGroups waits until each group has the number of responses that it needs, skipping groups
-// that cannot reach that number. While the round still accepts updates, it also waits for
-// stragglers, because each of them adds an update.
+// gatherGroups waits until each group has the number of responses given in needs. It stops waiting
+// for a group that can no longer reach that number. Up to the step in which nodes upload their
+// updates, it also waits for slower members beyond that number, because each of them would add an
+// update to the sum.
 func (m maskedAggregation) gatherGroups(
 	ctx context.Context, r *state.Round, needs []int, limit time.Duration,
 ) (gatherResult, error) {
@@ -332,8 +340,9 @@ func (m maskedAggregation) gatherGroups(
 		}
 	}
 	q.evaluate = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
-		// Nodes that have not responded are listed in missing if their group can still succeed, and
-		// in lost if it cannot.
+		// The job's status lists the nodes that delay the round. The missing variable collects the
+		// nodes that have not responded in groups that can still succeed. The lost variable
+		// collects the nodes that have dropped out of groups that cannot.
 		var missing, lost []string
 		enough = true
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
@@ -368,9 +377,10 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// tooFewBeforeCharge returns the error that abandons an attempt with too few nodes, before its
-// budget is charged. If the round requires complete fixed sets, the job waits for their members, so
-// the attempt does not count as a failure.
+// tooFewBeforeCharge returns the error that abandons a masked attempt because too few nodes
+// responded. It is used before the attempt has been charged to the privacy budget. If the round
+// requires complete fixed sets, the job must wait for the missing members, so the attempt does not
+// count towards max_attempts.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
 	err := m.tooFewError(ctx, have+m.missingClause())
 	if len(m.fixedSets()) > 0 {
@@ -399,9 +409,10 @@ func firstNames(nodes []string) string {
 	return strings.Join(nodes, ", ")
 }
 
-// checkUnused returns an error that skips the round if one of its nodes has already helped to
-// unmask it. This can happen when a restore from backup has lost the round's result. A second sum
-// without that node would reveal the node's update.
+// checkUnused returns an error that skips the round if an invited node reports that it has already
+// helped to unmask this round. This can happen when the federation was restored from a backup that
+// lacks the round's result. If the round were repeated without that node, the difference between
+// the two sums would reveal the node's update.
 func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
 	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {

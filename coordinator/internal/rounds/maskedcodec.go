@@ -5,7 +5,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// adaptSteps adapts the next round's quantisation steps to the sum of one group. u.mu must be held.
+// adaptSteps adjusts the quantisation step sizes for the next round, based on the values in one
+// group's unmasked sum. u.mu must be held.
 func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	e, err := u.setup.encodingOf(u.round)
 	if err != nil {
@@ -20,9 +21,10 @@ func (u *unmasking) adaptSteps(group int, sum *fedavg.Sum) error {
 	return nil
 }
 
-// overflowError returns the error that voids a round because a group's sum has overflowed the small
-// modulus used for compression. The round does not continue with the other groups, because that
-// would drop precisely the largest updates.
+// overflowError returns the error that abandons a masked round because a group's sum has
+// overflowed. Compressed updates are summed modulo a small number, so large updates can wrap
+// around. The round does not continue with the other groups, because that would bias the model by
+// dropping the largest updates.
 func overflowError(group int) error {
 	return &uncountedError{wrapped: true, abandonError: abandonf(
 		"group %d: %v because the group's updates have become larger; the next round uses the exact "+

@@ -20,29 +20,37 @@ import (
 type maskedSetup struct {
 	rounds *Rounds
 	job    *state.Job
-	opened uint64   // Raft index at which the attempt opened
-	work   [32]byte // digest of the task, which nodes sign together with their keys
-	next   func() nextAttempt
+	opened uint64 // Raft index at which the attempt opened
+	// work is the digest of the round's task. Each node signs it together with its keys, which
+	// binds the keys to this task.
+	work [32]byte
+	next func() nextAttempt
 
 	keys, ahead           lazy[fixedKeys]
 	shares, confirmations lazy[[]secagg.Messages]
 	adder                 lazy[*updatecodec.Masked]
 }
 
-// fixedKeys is the content of the blob that a FixGroups command refers to.
+// fixedKeys is the result of the first step of a masked round: the groups with their members'
+// public keys, and the nodes that were placed in no group. It is stored as a blob, to which the
+// FixGroups command refers.
 type fixedKeys struct {
 	roster  *secagg.Roster
 	leftOut []secagg.LeftOut
-	sets    [][]secagg.Set // fixed sets in each group, if evaluations are summed separately
+	// sets lists the fixed sets within each group. It is set only if the round sums evaluations per
+	// fixed set rather than per group.
+	sets [][]secagg.Set
 }
 
-// maskedSetups holds the setup of each job's open masked attempt. The zero value is empty.
+// maskedSetups holds the cached keys and shares (maskedSetup) of each job's open masked attempt.
+// The zero value is ready to use.
 type maskedSetups struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*maskedSetup
 }
 
-// setupOf returns the maskedSetup of round r, which must be a round in state s.
+// setupOf returns the cached keys and shares of masked round r, creating the cache if necessary. r
+// must be a round in state s.
 func (rs *Rounds) setupOf(s *state.State, job string, r *state.Round) *maskedSetup {
 	rs.setups.mu.Lock()
 	defer rs.setups.mu.Unlock()
@@ -145,7 +153,9 @@ func (u *maskedSetup) group(ctx context.Context, r *state.Round, group int) (*se
 // whyLeftOut returns a message suffix that explains why a node was not placed in a group, or "" if
 // the reason is unknown.
 func (u *maskedSetup) whyLeftOut(ctx context.Context, r *state.Round, node string) string {
-	k, _ := u.fixedKeys(ctx, r) // if the blob is unreadable, the node simply gets no reason
+	// Ignore the error. If the stored groups cannot be read, the node's message simply lacks the
+	// reason.
+	k, _ := u.fixedKeys(ctx, r)
 	for _, l := range k.leftOut {
 		if l.Name == node {
 			return ": " + l.Reason
@@ -166,7 +176,8 @@ func (u *maskedSetup) confirmationsOf(
 	return u.messages(ctx, &u.confirmations, r.Masks.Confirmations, group)
 }
 
-// messages returns one group's part of a blob of messages.
+// messages returns the messages that one group's members sent in a completed step. It reads them
+// from the blob with the given ID, which holds the messages of all groups.
 func (u *maskedSetup) messages(
 	ctx context.Context, cache *lazy[[]secagg.Messages], id state.Digest, group int,
 ) (secagg.Messages, error) {

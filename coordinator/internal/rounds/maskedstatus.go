@@ -14,8 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maskingReports holds the status of each job's masked rounds, as recorded when this coordinator
-// was last the leader. The zero value is empty.
+// maskingReports holds the progress of each job's masked rounds, such as the current step and the
+// missing nodes, for the job's status. Only the leader records it, so it may date from the last
+// time that this coordinator was the leader. The zero value is ready to use.
 type maskingReports struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*stepReport
@@ -24,15 +25,17 @@ type maskingReports struct {
 type stepReport struct {
 	*choirv1.MaskingReport
 	began time.Time // when the step started
-	// validates records whether each node has validation rows, as announced with its latest keys.
+	// validates records whether each node has validation rows. A node reports this together with
+	// its keys at the start of a masked round.
 	validates map[string]bool
-	// silenced is true if the Evaluations message is about nodes that were present but contributed
-	// no evaluation. Such a message is kept until the next training round.
+	// The Evaluations field of the report explains why a round had no evaluation. silenced is true
+	// if the cause was that participating nodes sent no evaluation, rather than that nodes were
+	// missing. Such an explanation stays in the status until the next training round.
 	silenced bool
 }
 
-// edit calls the change callback with a job's report. The callback must replace slices rather than
-// modify them in place.
+// edit calls the change callback with a job's status report, while holding the lock. The callback
+// must replace slices rather than modify them in place, because readers may still use them.
 func (m *maskingReports) edit(job string, change func(*stepReport)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -86,7 +89,9 @@ func (rs *Rounds) MaskingReport(job string) *choirv1.MaskingReport {
 		Evaluations: r.Evaluations}
 }
 
-// explainZeros records the reason if any groups send zeros instead of their evaluations.
+// explainZeros adds an explanation to the job's status if any masking groups send zeros instead of
+// their evaluations. A group does so if too few of its nodes have validation rows to conceal an
+// individual node's result.
 func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 	k, err := m.setup.fixedKeys(ctx, r)
 	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || r.Masks.Apart() {

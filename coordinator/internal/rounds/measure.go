@@ -19,9 +19,11 @@ func (rs *Rounds) ProposeAsLeader(ctx context.Context, cmd *choirv1.Command) err
 	return rs.Proposer.ProposeAsLeader(ctx, cmd)
 }
 
-// Measure attaches the current time and the traffic so far to a command that starts or ends a round
-// or a job's work. The other coordinators' traffic readings are normally fetched when the next
-// round is planned. Measure therefore fetches them only if there may be no next round.
+// Measure attaches the current time and the job's traffic so far to a command that starts or ends a
+// round or a job's work.
+//
+// The traffic includes the byte counts of the other coordinators. These are normally refreshed
+// while the next round is planned. If there may be no next round, Measure fetches them itself.
 func (rs *Rounds) Measure(ctx context.Context, cmd *choirv1.Command) {
 	s, job := rs.Replica.State(), tally.JobOf(cmd)
 	if job == "" || rs.meter.Of(job) == nil || s.Jobs[job] == nil {
@@ -38,12 +40,14 @@ func (rs *Rounds) Measure(ctx context.Context, cmd *choirv1.Command) {
 	m.Traffic = rs.meter.Readings(job)
 	if r := j.Active(); r != nil && (cmd.GetCloseRound() != nil || cmd.GetAbandonRound() != nil) {
 		m.Steps, m.Straggler = rs.waits.of(attempt.Of(r.Key(job)))
-		if r.Term != rs.Replica.Term() { // an earlier leader ran some of the steps
+		// The round started under an earlier leader, so this leader's wait times are incomplete.
+		// Omit them.
+		if r.Term != rs.Replica.Term() {
 			m.Steps = nil
 		}
 	}
 	cmd.Measurement = m
-	// drop the measurement if it makes the command too large
+	// The measurement is optional, so drop it if it makes the command too large for the Raft log.
 	if _, err := state.Encode(cmd); err != nil {
 		cmd.Measurement = nil
 	}
@@ -95,8 +99,9 @@ func (w *waitTimes) add(
 	}
 }
 
-// of returns a copy of an attempt's wait times. It does not delete them, because the command that
-// ends the attempt may be proposed again.
+// of returns a copy of the times that the leader waited in each step of an attempt. It does not
+// delete the times. They are attached to the command that ends the attempt, and that command may
+// have to be proposed again.
 func (w *waitTimes) of(id attempt.ID) (steps []*choirv1.StepTime, last *choirv1.Straggler) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -119,13 +124,15 @@ func (w *waitTimes) forget(id attempt.ID) {
 	}
 }
 
-// stragglerTracker determines which nodes a step waited for last.
+// stragglerTracker finds the stragglers of one step of a round: the last nodes that the leader was
+// waiting for.
 type stragglerTracker struct {
-	asked  int           // number of nodes in the step
-	node   string        // one of the stragglers
-	nodes  int           // number of stragglers
-	missed bool          // the stragglers have not responded
-	since  time.Duration // time into the step at which only the stragglers remained
+	asked  int    // number of nodes in the step
+	node   string // one of the stragglers
+	nodes  int    // number of stragglers
+	missed bool   // missed is true if the stragglers have not responded.
+	// since is the time from the start of the step until only the stragglers remained.
+	since time.Duration
 }
 
 // note records the nodes that have just responded and the nodes that the step is still waiting for.
@@ -141,8 +148,8 @@ func (l *stragglerTracker) note(open time.Duration, arrived, awaited []string) {
 	}
 }
 
-// straggler describes the nodes that the step waited for last. It returns nil if the step did not
-// wait, or if all its nodes responded in one batch.
+// straggler describes the last nodes that the leader waited for in the step, and for how long. It
+// returns nil if the leader did not have to wait, or if all responses arrived together.
 func (l *stragglerTracker) straggler(took time.Duration) *choirv1.Straggler {
 	if l.nodes == 0 || l.nodes > 1 && !l.missed && (l.nodes == l.asked || l.since == 0) {
 		return nil

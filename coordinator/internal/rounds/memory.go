@@ -21,12 +21,14 @@ const (
 	cacheMemory = 128 << 20
 )
 
-// Memory estimates how much memory jobs need on this coordinator. It rejects jobs that are too
-// large, and limits how many steps of large jobs run concurrently.
+// Memory estimates how much memory jobs need on this coordinator, and rejects jobs that are too
+// large. It also limits how many large jobs run memory-intensive work at the same time, such as
+// aggregating a round or building a release's variants.
 type Memory struct {
-	limit int64 // bytes; 0 if unknown
+	limit int64 // limit is the coordinator's memory in bytes, or 0 if it is unknown.
 	jobs  *jobCache
-	steps *semaphore.Weighted // bytes reserved by the steps in progress
+	// steps tracks the bytes that are reserved for memory-intensive work in progress; see reserve.
+	steps *semaphore.Weighted
 }
 
 func newMemory(limit int64, jobs *jobCache) *Memory {
@@ -37,8 +39,10 @@ func newMemory(limit int64, jobs *jobCache) *Memory {
 
 // memoryNeed is the memory that a job needs on a coordinator.
 type memoryNeed struct {
-	bytes   int64 // in addition to baseMemory
-	updates int   // updates held in memory at once; 0 if only their sum is held
+	bytes int64 // bytes is the memory that the job needs in addition to baseMemory.
+	// updates is the number of updates that are in memory at once. It is 0 if only their sum is
+	// kept.
+	updates int
 }
 
 // needOf estimates the memory that a job needs. The file argument is the size of the job's model
@@ -91,29 +95,35 @@ func (m *Memory) Check(spec *choirv1.JobSpec, file int64) (bytes int64, err erro
 	return baseMemory + n.bytes, m.checkNeed(n)
 }
 
-// Fits is like Check but for an existing job, which may have been accepted by another coordinator,
-// or by this one when it had more memory.
+// Fits returns an error if an existing job needs more memory than this coordinator has. The job
+// passed Check when it was submitted, but possibly on another coordinator, or when this one had
+// more memory.
 func (m *Memory) Fits(j *state.Job) error { return m.checkNeed(m.jobNeed(j)) }
 
 func (m *Memory) jobNeed(j *state.Job) memoryNeed {
 	p, err := m.jobs.get(j)
 	if err != nil {
-		return memoryNeed{} // the job's next round reports the error
+		// The job's specification cannot be loaded. Ignore the error here, because the job's next
+		// round reports it.
+		return memoryNeed{}
 	}
 	return m.needOf(p, m.jobs.blobs.Size(j.Model))
 }
 
-// isLarge reports whether a job's model is so large that every copy of it in memory matters.
+// isLarge reports whether a job needs so much memory that the coordinator should limit how many
+// copies of its model exist at once.
 func (m *Memory) isLarge(job string) bool {
 	j := m.jobs.state().Jobs[job]
 	return j != nil && m.jobNeed(j).bytes >= cacheMemory+4*memory.LargeBytes
 }
 
-// reserve waits until there is enough memory to run a job's step alongside the steps of other jobs.
-// The returned function frees the memory that the step used and then releases the reservation.
+// reserve reserves memory for a job's memory-intensive work, such as aggregating a round. It waits
+// while other jobs have reserved too much. Call the returned function when the work is done. It
+// frees the memory that was used and then releases the reservation.
 func (m *Memory) reserve(ctx context.Context, job string) (done func(), err error) {
 	j := m.jobs.state().Jobs[job]
-	if j == nil || !m.isLarge(job) { // small jobs never wait
+	// Small jobs reserve no memory, so they never wait for large jobs.
+	if j == nil || !m.isLarge(job) {
 		return func() {}, nil
 	}
 	share := min(m.jobNeed(j).bytes, m.stepBudget())
@@ -126,5 +136,5 @@ func (m *Memory) reserve(ctx context.Context, job string) (done func(), err erro
 	}, nil
 }
 
-// stepBudget returns the memory that is shared by the steps of all jobs.
+// stepBudget returns the total memory that jobs can reserve with the reserve method.
 func (m *Memory) stepBudget() int64 { return max(m.limit-baseMemory, 0) }

@@ -17,12 +17,13 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// addBatches sums the committed batches of one group. The own argument holds the partial sums that
-// this coordinator already has in memory; one of them is reused for the result. The other batches
-// are streamed from their blobs and checked against the Raft log.
+// addBatches sums the committed batches of an unmasked round, or of one group of a masked round.
+// The own argument holds the batch sums that this coordinator has cached in memory. One of these
+// sums is overwritten with the result. The remaining batches are read from their blobs and checked
+// against the Raft log.
 //
-// The last argument is an optional callback that receives every payload. If it is set, a batch that
-// holds only a sum is an error.
+// The last argument is an optional callback that receives the payload of every update. If it is
+// set, a batch that holds only a sum is an error.
 func (rs *Rounds) addBatches(
 	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder,
 	batches []state.Batch,
@@ -62,18 +63,21 @@ func (rs *Rounds) addBatches(
 
 // merger adds stored batches to a sum. The sum must be discarded after an error.
 type merger struct {
-	rounds    *Rounds
-	state     *state.State
-	round     *state.Round
-	adder     updatecodec.Adder
-	onPayload func(payload []byte) error // may be nil
+	rounds *Rounds
+	state  *state.State
+	round  *state.Round
+	adder  updatecodec.Adder
+	// onPayload is called with the payload of each update. It may be nil.
+	onPayload func(payload []byte) error
 	sum       updatecodec.Sum
-	scratch   updatecodec.Sum // holds one batch at a time; allocated on first use
+	// scratch holds the sum of a single batch while that sum is checked. It is allocated on first
+	// use.
+	scratch updatecodec.Sum
 }
 
 var errSumMismatch = errors.New("the batch does not match the committed sum")
 
-// addStored adds a batch from its blob.
+// addStored reads a batch of updates from the blob store and adds it to m.sum.
 func (m *merger) addStored(ctx context.Context, b state.Batch) error {
 	blob, err := m.rounds.blobs.Open(ctx, b.ID)
 	if err != nil {
@@ -148,8 +152,9 @@ func (m *merger) readEnvelope(
 	return intake.ReadEnvelope(m.state, m.rounds.epochs.All(), r, size, read)
 }
 
-// readBarePayload reads a payload that a coordinator has verified and re-encrypted. It needs no
-// signature, because the accepted digest in the Raft log covers what the node signed.
+// readBarePayload reads an update that was stored without its envelope and signatures. The
+// coordinator that received the update has already verified them. The caller compares the returned
+// digest with the one in the Raft log, which proves that the payload is what the node signed.
 func readBarePayload(
 	r io.Reader, size int64, read intake.PayloadReader,
 ) (node string, digest state.Digest, err error) {
@@ -161,9 +166,10 @@ func readBarePayload(
 	return p.Node, state.Digest(h.Sum(nil)), nil
 }
 
-// addUpdates adds a list of updates and checks that they are exactly those that the Raft log has
-// accepted for the batch. That check is enough to guarantee the correct sum. The sum's digest is
-// compared as well, unless this would require a second sum that does not fit in memory.
+// addUpdates reads a batch that is stored as individual updates, and adds them to m.sum. It checks
+// that they are exactly the updates that the Raft log lists for the batch, which guarantees the
+// correct sum. As an extra check, it compares the digest of the batch's sum with the log. It skips
+// this check if there is not enough memory to sum the batch separately.
 func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
 	into, missing := m.sumFor(), slices.Clone(b.Nodes)
 	for n := r.Len(1); n > 0; n-- {
@@ -195,7 +201,9 @@ func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) e
 	return nil
 }
 
-// sumFor returns the sum to which the updates of a batch are added.
+// sumFor returns the sum to which the next batch's updates should be added. This is normally an
+// empty scratch sum, so that the batch can be checked separately. It is m.sum itself if that is
+// still empty, or if a second sum would not fit in memory.
 func (m *merger) sumFor() updatecodec.Sum {
 	switch {
 	case m.sum.Count() == 0 || m.rounds.PartialSums.capacity(m.adder) == 1:

@@ -15,8 +15,8 @@ type Notifier struct {
 	next chan struct{}
 }
 
-// Changed returns a channel that is closed by the next call to Notify. Call it before checking for
-// changes.
+// Changed returns a channel that is closed by the next call to Notify. To avoid missing a
+// notification, get the channel first and only then check the condition that you are waiting for.
 func (n *Notifier) Changed() <-chan struct{} {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -36,14 +36,17 @@ func (n *Notifier) Notify() {
 	}
 }
 
-// ShouldNotify reports whether a state change may complete a waiting poll or exchange. It returns
-// false for committed batches and enrolments, which make up nearly all changes in a large fleet.
+// ShouldNotify reports whether a change to the replicated state may allow the coordinator to
+// respond to nodes that are waiting in a poll or in a step of a masked round. It returns false for
+// committed batches and enrolments, which make up nearly all changes in a large fleet.
 func ShouldNotify(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return a.Attempts() == b.Attempts() && isCollecting(a) == isCollecting(b) &&
 			maskedStep(a) == maskedStep(b) && failedGroups(a) == failedGroups(b)
 	}
-	sameList := func(a, b []state.Release) bool { // successive states share unchanged slices
+	// A new state shares its unchanged slices with the previous state, so comparing their lengths
+	// and addresses is enough.
+	sameList := func(a, b []state.Release) bool {
 		return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 	}
 	return len(old.Orders) != len(now.Orders) || !maps.EqualFunc(old.Jobs, now.Jobs, sameRound) ||

@@ -9,8 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Openings records when, and in which Raft term, this coordinator saw each job's current attempt
-// open. An attempt's clock restarts under a new leader.
+// Openings records when this coordinator saw each job's current attempt open, and in which Raft
+// term. The term is needed because an attempt's time limit starts again when the leader changes.
 type Openings struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]Opening
@@ -23,7 +23,8 @@ type Opening struct {
 	term uint64
 }
 
-// Note records that the attempt key was seen to open at the given time and in the given Raft term.
+// Note records that the attempt identified by key opened at the given time and in the given Raft
+// term.
 func (o *Openings) Note(key *choirv1.RoundKey, now time.Time, term uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -57,8 +58,9 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
 	whole := job.DurationMs
 	if protocol.ExtendedAttempts.In(speaks) {
-		// Only newer nodes get the extended limit: an older node would not notice that the attempt
-		// has ended early.
+		// An attempt may last up to LongestMs while nodes make progress, but usually ends earlier.
+		// Only newer nodes are given this longer limit, because an older node would not notice the
+		// early end.
 		whole = max(whole, job.LongestMs)
 	}
 	open := rs.Openings.Of(key)

@@ -18,17 +18,20 @@ import (
 // training. It omits temporary causes, such as a node that is preparing, outside its training hours
 // or busy with another job. All lists of nodes are sorted.
 type Outlook struct {
-	NextRun int64 // see Rounds.NextRun
+	// NextRun is the start of an idle recurring job's next run, in Unix milliseconds. It is 0 if
+	// the job is not idle.
+	NextRun int64
 
-	// Excluded lists the nodes that cannot train for the job or repeatedly fail to, with the
-	// reasons that they have disclosed. It omits nodes whose privacy budget is spent, because that
-	// is intended.
+	// Excluded lists the nodes that cannot train for the job or have repeatedly sent no update,
+	// with any reasons that they have given. Nodes that have spent their privacy budget are
+	// omitted, because stopping them is the purpose of the budget.
 	Excluded []*choirv1.NodeDecline
-	// WithoutSet lists the nodes, other than those in Excluded, that get no fixed set unless an
-	// operator regroups the job.
+	// WithoutSet lists the nodes that cannot join a fixed set until an operator runs choir job
+	// regroup. It omits the nodes in Excluded.
 	WithoutSet []string
-	// Exposed lists the nodes that get no fixed set even after regrouping, because the other nodes'
-	// unmasked reports could be subtracted from the set's sum.
+	// Exposed lists the nodes that cannot join a fixed set even after choir job regroup. The other
+	// nodes have sent unmasked reports, and subtracting those from the set's sum would reveal the
+	// listed nodes' values.
 	Exposed []string
 
 	// Available is the number of nodes that can participate in the next round, and Needed is the
@@ -41,10 +44,18 @@ type Outlook struct {
 	// Missing lists the nodes that the job may invite but that are offline or cannot participate.
 	Missing []string
 
-	Budget string // why the privacy budget allows no further round
-	Update string // see Rounds.WhyHeldByUpdate
-	Quorum string // see Rounds.WhyNoQuorum
-	NoSet  string // why a masked job's nodes cannot form a first fixed set
+	// Budget explains why the privacy budget allows no further round. It is empty if a round is
+	// allowed.
+	Budget string
+	// Update explains why a pending change to the job's settings blocks the next round. It is empty
+	// if nothing is blocked.
+	Update string
+	// Quorum is set if the job stays idle because too few nodes evaluated its last run; see
+	// Rounds.WhyNoQuorum.
+	Quorum string
+	// NoSet explains why a masked job's nodes cannot form their first fixed set. It is empty if
+	// they can.
+	NoSet string
 }
 
 // Outlook returns the Outlook of a running job. It fetches the nodes' status from all coordinators.
@@ -83,13 +94,16 @@ func (rs *Rounds) excluded(
 // single round is normal, for example when the node is stopped.
 const minMissedRounds, maxMissedRounds = 2, 3
 
-// failing returns the failing nodes with their reasons. Unlike nodes that report being unable to
-// participate, they keep being invited. A job with a goal does not wait for all invited nodes, so
-// in such a job a node counts as failing only if it declines.
+// failing returns the nodes that were invited to the job's last few training rounds but sent no
+// update, with their reasons. These nodes have not reported that they cannot participate, so they
+// keep being invited.
+//
+// A job with a goal closes a round without waiting for all invited nodes, so missing a round is
+// normal there. In such a job, a node is listed only if it has declined the task.
 func (rs *Rounds) failing(
 	ctx context.Context, s *state.State, j *state.Job,
 ) map[string]*reasons.Reason {
-	var last []*state.Round // newest first
+	var last []*state.Round // the latest closed training rounds, newest first
 	for _, r := range slices.Backward(j.Rounds) {
 		if len(last) == maxMissedRounds {
 			break
@@ -108,7 +122,8 @@ func (rs *Rounds) failing(
 	if len(nodes) == 0 {
 		return nil
 	}
-	// Coordinators keep only a node's latest decline, which may belong to a later round.
+	// Look up the nodes' reasons for declining both the last closed round and the current attempt.
+	// Coordinators keep only each node's latest reason, which may belong to either.
 	declined := rs.presence.Declined(ctx, s, attempt.Of(last[0].Key(j.Name)))
 	maps.Copy(declined, rs.presence.Declined(ctx, s, attempt.Of(j.Current().Key(j.Name))))
 	failing, waitsForAll := map[string]*reasons.Reason{}, j.MustSpec().Goal == 0
@@ -121,8 +136,9 @@ func (rs *Rounds) failing(
 	return failing
 }
 
-// countNodes sets Available, Needed, WholeSets and Missing. A masked job can train without complete
-// fixed sets, but it then cannot evaluate its model and therefore cannot release it.
+// countNodes sets Available, Needed, WholeSets and Missing. A masked job may be able to train
+// without complete fixed sets, but it needs them to evaluate and release its model. If there are
+// too few complete sets, countNodes therefore reports that shortage.
 func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses) {
 	spec := j.MustSpec()
 	_, kind, more := j.Next(spec)
@@ -133,7 +149,8 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 		hasBudget, _ := s.Nodes[name].Budget(spec, kind)
 		fit := exclusionReason(spec, one) == nil || one.Preparing
 		able := fit && hasBudget && overBudget(s, spec, name) == ""
-		// the node is working on some job
+		// A node that is working on a round of any job is treated as available, even if it has not
+		// called recently.
 		busy := addCompetingJobs(s, "", map[string]bool{}, worksFor(name))
 		if able && heard {
 			seen++

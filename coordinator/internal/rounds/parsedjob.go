@@ -17,7 +17,8 @@ import (
 type ParsedJob struct {
 	jobspec.Job
 	spec *choirv1.JobSpec
-	// rootSize is the number of public rows that FLTrust trains on; 0 means all.
+	// rootSize is the number of public rows on which the robust aggregation rule FLTrust trains its
+	// reference update. 0 means all rows.
 	rootSize int
 }
 
@@ -43,8 +44,9 @@ func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 	return p, err
 }
 
-// encoderFix returns an additional hint for a private job that needs public rows only because it
-// has hashed text columns. It returns "" for other jobs.
+// encoderFix returns a hint for a private job that is rejected because it has no public validation
+// rows. If the job needs those rows only because of its hashed text columns, the hint suggests a
+// pretrained text encoder. Otherwise the result is "".
 func (p *ParsedJob) encoderFix() string {
 	s := p.Schema
 	if s == nil || s.Image != nil || p.spec.EveryMs > 0 ||
@@ -98,7 +100,9 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 	return p.forRound(r).ShapeOf(r.Kind, r.Number, len(r.Candidates))
 }
 
-// forRound returns the job with the quantisation steps and review settings of round r applied.
+// forRound returns the job's specification adjusted for round r. It applies the round's
+// quantisation step sizes and, in an evaluation round, the number of models that nodes compare row
+// by row.
 func (p *ParsedJob) forRound(r *state.Round) jobspec.Job {
 	return p.WithSteps(r.Steps).WithReview(len(r.Reviewed), r.AgainstServed)
 }

@@ -9,35 +9,39 @@ import (
 	"choir.example/internal/job/updatecodec"
 )
 
-// PartialSums caches the sums of the batches that this coordinator has committed, so that a leader
-// need not reload its own batches. After a restart, and for other coordinators' batches, the leader
-// reads the blobs instead.
+// PartialSums caches the sum of each batch of updates that this coordinator has committed. If this
+// coordinator is the leader, it can then add up the round without reading its own batches from the
+// blob store. It still has to read the other coordinators' batches, and all batches after a
+// restart.
 type PartialSums struct {
 	mu    sync.Mutex // guards the fields below
 	limit int        // maximum total size of an attempt's sums, in bytes
 	byJob map[string]*attemptPartials
 }
 
-// attemptPartials holds as many batch sums of a job's latest attempt as fit in the limit.
+// attemptPartials holds the cached batch sums of a job's latest attempt. Their total size is
+// limited by PartialSums.limit.
 type attemptPartials struct {
 	key     attempt.ID
 	bytes   int
 	batches map[state.Digest]PartialSum
 }
 
-// PartialSum is the sum of one batch and the digest under which it was proposed.
+// PartialSum is the sum of one batch of updates, with the digest of that sum as it was proposed to
+// the Raft log.
 type PartialSum struct {
 	Sum    updatecodec.Sum
 	Digest state.Digest
 	bytes  int // memory used by Sum
 }
 
-// spareBatchID is the batch ID of a sum that is kept only so that its memory can be reused.
+// spareBatchID is the cache key for a sum that belongs to no committed batch. Such a sum is cached
+// only so that the next batch can reuse its memory.
 var spareBatchID state.Digest
 
-// maxPartialSumBytes limits the memory for an attempt's cached sums, although one sum is always
-// allowed. The limit fits eight sums for a model with a million parameters, at eight bytes per
-// parameter. Further batches are reloaded from their blobs.
+// maxPartialSumBytes limits the memory for an attempt's cached batch sums. The first sum is cached
+// even if it is larger. The limit fits eight sums for a model with a million parameters, at eight
+// bytes per parameter. Batches whose sums are not cached are read from the blob store.
 const maxPartialSumBytes = 64 << 20
 
 // capacity returns how many sums of a round may be in memory at once.
@@ -64,8 +68,9 @@ func (p *PartialSums) Add(key attempt.ID, batch state.Digest, one PartialSum) {
 	known.batches[batch] = one
 }
 
-// empty returns an empty sum for the next batch. If another sum would exceed the limit, it evicts
-// and reuses a cached sum, whose batch must then be reloaded from its blob.
+// empty returns an empty sum for the next batch of updates. If allocating one would exceed the
+// memory limit, it removes a sum from the cache and reuses its memory. The leader must later read
+// the batch of that sum from the blob store.
 func (p *PartialSums) empty(key attempt.ID, adder updatecodec.Adder) updatecodec.Sum {
 	if sum := p.evict(key, adder.SumBytes()); sum != nil {
 		sum.Clear()
@@ -104,8 +109,9 @@ func (p *PartialSums) Take(key attempt.ID) map[state.Digest]PartialSum {
 	return known.batches
 }
 
-// takeLocalSums removes and returns the cached sums of an attempt that has been cut. If only one
-// sum fits in memory, it first waits until the collector has finished with that sum.
+// takeLocalSums removes and returns the cached batch sums of an attempt that accepts no more
+// updates. For a large model, only one sum may fit in memory. takeLocalSums then first waits until
+// the attempt's Collector has finished with that sum.
 func (rs *Rounds) takeLocalSums(ctx context.Context, key attempt.ID) map[state.Digest]PartialSum {
 	rs.mu.Lock()
 	k := rs.collectors[key]

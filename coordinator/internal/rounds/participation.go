@@ -14,24 +14,31 @@ import (
 // Participation counts the training rounds of each node by reading the audit log. Each call to
 // Counts continues from the last record read.
 type Participation struct {
-	mu       sync.Mutex               // guards the fields below
-	read     uint64                   // number of records read so far
-	enrolled map[string]uint64        // index of each node's first enrolment record
-	counted  map[attempt.ID][]string  // accepted nodes of each training round that is still open
-	closed   map[string]*closedRounds // keyed by the job's node filter (its "where" setting)
+	mu   sync.Mutex // guards the fields below
+	read uint64     // number of audit records read so far
+	// enrolled maps each node to the index of the audit record of its first enrolment.
+	enrolled map[string]uint64
+	// counted lists the nodes whose updates have been accepted, for each training attempt that is
+	// still open.
+	counted map[attempt.ID][]string
+	// closed holds the closed training rounds, grouped by their job's node filter (its "where"
+	// setting).
+	closed map[string]*closedRounds
 }
 
 // closedRounds lists the closed training rounds of all jobs that have the same node filter (the
 // "where" setting). Rounds are identified by the index of their audit record, in ascending order.
 type closedRounds struct {
-	spec         *choirv1.JobSpec
-	records      []uint64
-	participated map[string]uint64 // number of rounds that included each node's update
+	spec    *choirv1.JobSpec
+	records []uint64
+	// participated maps each node to the number of these rounds that included its update.
+	participated map[string]uint64
 }
 
-// Counts returns two numbers for each node: the training rounds in which it participated (took),
-// and the rounds that it could have joined since its enrolment (all). The second number includes
-// the first, even if the node has since been revoked or relabelled.
+// Counts returns two numbers for each node. The first (took) is the number of training rounds in
+// which the node participated. The second (all) is the number of rounds for which it was eligible
+// since its enrolment. A round in which the node participated is always included in both, even if
+// the node has since been revoked or its labels have changed.
 func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -101,7 +108,9 @@ func (t *Participation) close(s *state.State, key attempt.ID) {
 	delete(t.counted, key)
 	j, ok := s.Jobs[key.Job]
 	if !ok {
-		return // the job was deleted, so its eligible nodes are unknown
+		// The job has been deleted, so it is unknown which nodes were eligible for this round. Do
+		// not count the round.
+		return
 	}
 	spec := j.MustSpec()
 	if t.closed[formatWhere(spec)] == nil {

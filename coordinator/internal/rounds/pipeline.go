@@ -15,30 +15,40 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Masked rounds are pipelined: nodes prepare the next round during the current one, which reduces
-// the sequential exchanges per round from five to three.
+// Masked rounds are pipelined: nodes exchange the keys for the next round during the current one.
+// This reduces the number of sequential exchanges per round from five to three.
 //
-// Nodes send the next round's keys during the input step. The next round's groups are committed
-// with the cut, the command that closes the current round to updates. Nodes then send their shares
-// in calls that stay open until the next round. If that round draws the same cohort, it adopts the
-// prepared groups and opens at the shares step, with the shares already available. Otherwise it
-// starts with fresh keys.
+// Nodes send their keys for the next round in the step in which they upload their updates. The
+// leader forms the next round's groups, and commits them with the command that closes the current
+// round to updates (CutRound). Nodes then send their secret shares, in calls that stay open until
+// the next round starts.
+//
+// If the next round invites the same nodes, it reuses ("adopts") the prepared groups. It then
+// starts at the shares step, and the shares are already available. Otherwise it starts with fresh
+// keys.
 
-// adoptionWindow is how long after groups were prepared the next round may adopt them. After that,
-// a node is more likely to have restarted or imported rows.
+// adoptionWindow is how long masking groups that were prepared in advance remain usable for the
+// next round. As time passes, it becomes more likely that a node has restarted or imported rows
+// since it prepared its keys.
 const adoptionWindow = time.Minute
 
-// nextKeysTimeout is how long the leader waits for the next round's keys before it closes a round
-// to updates. A node sends these keys before its update, but a small update may arrive first.
+// nextKeysTimeout is how long the leader waits for the nodes' keys for the next round, before it
+// closes the current round to updates. A node sends these keys before its update, but a small
+// update may overtake them.
 const nextKeysTimeout = 20 * time.Millisecond
 
-// nextAttempt identifies the attempt that nodes prepare during the current round.
+// nextAttempt identifies the next round's attempt, for which nodes exchange keys in advance during
+// the current masked round.
 type nextAttempt struct {
-	key  *choirv1.RoundKey // nil if there is none
-	work [32]byte          // digest that nodes sign together with their keys for that attempt
+	// key identifies the attempt. It is nil if no keys are exchanged in advance.
+	key *choirv1.RoundKey
+	// work is a digest that each node signs together with its keys, which binds the keys to this
+	// attempt.
+	work [32]byte
 }
 
-// Next returns the attempt that the nodes of an open round should prepare, or nil.
+// Next returns the attempt for which the nodes of open round r should exchange keys in advance. It
+// returns nil if they should not.
 func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.RoundKey {
 	if r.Masks == nil {
 		return nil
@@ -46,12 +56,15 @@ func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.Roun
 	return rs.setupOf(s, job, r).next().key
 }
 
-// nextOf returns the attempt to prepare during round r. It returns the zero value in these cases:
+// nextOf returns the attempt for which nodes should exchange keys in advance during masked round r.
+// It returns the zero value in these cases:
 //
-//   - The next round is unlikely to adopt the keys.
-//   - The job is private, so an attempt that fails because of a stale setup would spend budget.
+//   - The next round is unlikely to use the keys, for example because it samples different nodes.
+//   - The job is private. An attempt that failed because its prepared keys were outdated would
+//     still spend privacy budget.
 //   - The job is an experiment, which chooses at random which nodes leave in which step.
-//   - The job has no schema, so its trainer reports its weight only after training.
+//   - The job has no schema. A node announces the weight of its update together with its keys, but
+//     an external trainer reports that weight only after training.
 func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nextAttempt) {
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
@@ -60,11 +73,15 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 		return next
 	}
 	p, err := rs.ParsedJob(j)
-	if err != nil { // the round itself reports the error
+	// Prepare nothing if the job's specification cannot be loaded. The current round fails with the
+	// same error and reports it.
+	if err != nil {
 		return next
 	}
 	isTally := func(number uint64) bool { return p.Round(r.Kind, number, 0).Tally != nil }
-	// a round with an unweighted sum announces other weights
+	// Some rounds sum unweighted counts instead of weighted updates. A node announces a weight
+	// together with its keys, and that weight has a different meaning in the two kinds of round.
+	// Keys therefore cannot be prepared if only one of the two rounds sums counts.
 	if isTally(r.Number) != isTally(r.Number+1) {
 		return next
 	}
@@ -73,8 +90,9 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 	return next
 }
 
-// prepare adds the next round's groups to the cut, provided that every node in the cohort has
-// delivered its update, has sent keys for the next round, and can be placed in a group.
+// prepare adds the next round's masking groups to c, the command that closes the current round to
+// updates. It does so only if every invited node has delivered its update, has sent keys for the
+// next round, and can be placed in a group.
 func (m maskedAggregation) prepare(ctx context.Context, c *choirv1.CutRound) error {
 	r := m.current()
 	if m.setup.next().key == nil || len(r.Accepted) < len(r.Cohort) {
@@ -115,13 +133,15 @@ func (m maskedAggregation) awaitNextKeys(
 
 func (plainAggregation) prepare(context.Context, *choirv1.CutRound) error { return nil }
 
-// sinceNextGroups returns how long ago the cut of round r committed groups for the next round.
+// sinceNextGroups returns the time since round r committed the masking groups that it prepared for
+// the next round.
 func (rs *Rounds) sinceNextGroups(r *state.Round) time.Duration {
 	return rs.Config.Now().Sub(time.UnixMilli(r.Masks.AheadAt))
 }
 
-// adopt adds the groups that the previous round prepared to an OpenRound command, if the state
-// machine would accept them.
+// adopt makes a new masked round reuse the keys and groups that the nodes prepared during the
+// previous round. It adds the groups to the OpenRound command, unless they are too old or the state
+// machine would reject them.
 func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	s := rs.Replica.State()
 	j := s.Jobs[open.Key.Job]
@@ -133,15 +153,18 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 		return
 	}
 	if cmp.Or(j.Shadow.Blob, j.Model) == last.Start() {
-		// The model has not changed since the last round. Nodes without fixed sets would withhold a
-		// second evaluation of it, although their prepared keys announce an evaluation.
+		// The model has not changed since the last round. A node without a fixed set does not
+		// evaluate the same model twice, but it announced an evaluation when it sent its keys in
+		// advance. Start with fresh keys instead.
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
 	k, err := rs.readKeys(ctx, last.Masks.Ahead)
 	if err != nil || !k.roster.SignedFor(jobspec.PreparedKeysDigest(TaskOf(s, j, last), open.Key)) {
-		return // the blob was deleted, or the job was changed
+		// The prepared keys cannot be used, because their blob was deleted or the job's settings
+		// have changed. The round starts with fresh keys.
+		return
 	}
 	open.Adopt = groupsOf(last, k)
 	addShares(open.Adopt, s, j.Name, k)
@@ -151,9 +174,10 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	}
 }
 
-// Adopter handles a request that a node sent during round r in advance of the next round. If the
-// next round has adopted the prepared keys, Adopter returns that round and the request converted
-// into an ordinary one. Otherwise it returns r and req unchanged.
+// Adopter finds the round to which a node's request belongs. During round r, a node may send keys
+// or shares in advance for the next round. If the next round has opened with those keys, Adopter
+// returns that round, and req rewritten as an ordinary request for it. Otherwise it returns r and
+// req unchanged.
 func Adopter(
 	j *state.Job, r *state.Round, req *choirv1.ExchangeRequest,
 ) (*state.Round, *choirv1.ExchangeRequest) {
@@ -167,7 +191,9 @@ func Adopter(
 	return next, &choirv1.ExchangeRequest{Key: next.Key(j.Name), Step: req.Step, Message: req.Message}
 }
 
-// replyAhead implements Reply for a request that was sent in advance and that no round has adopted.
+// replyAhead implements Reply for keys or shares that a node has sent in advance for the next
+// round. It handles the cases in which that round has not opened yet, or has opened with fresh
+// keys.
 func (rs *Rounds) replyAhead(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
@@ -178,7 +204,8 @@ func (rs *Rounds) replyAhead(
 		return over, nil
 	case r.Phase == state.PhaseOpen && rs.Next(s, j.Name, r) != nil:
 		return nil, nil
-	// The window is doubled to allow for clock skew.
+	// No groups were prepared for the next round, or they have expired. The age is measured against
+	// the leader's timestamp, so the limit is doubled to allow for clock skew.
 	case r.Masks.Ahead.IsZero() || rs.sinceNextGroups(r) > 2*adoptionWindow:
 		return over, nil
 	case req.Step == stepShares:

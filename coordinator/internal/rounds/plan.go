@@ -76,12 +76,14 @@ func (rs *Rounds) plan(
 				}
 			}
 			if err := rs.dryRunOpen(s, open); err == nil || !errors.Is(err, state.ErrCohort) {
-				// Propose the round even if it can never open, so that the rejection records the
-				// reason.
+				// The round can open, or it fails for a reason other than too few nodes. In the
+				// second case, waiting would not help. Propose the round anyway, so that the
+				// rejection is recorded as the reason for the failure.
 				return open, nil
 			}
-			// Other rounds may yet spend or release their reserved budget. Wait for them without
-			// writing a log entry.
+			// Too few nodes are available and have privacy budget left. This may change, because
+			// other rounds may release budget that they have reserved. Wait and check again, rather
+			// than propose a command that would be rejected.
 		}
 		if j.IsQuery() && waited > queryCohortTimeout {
 			return nil, &abandonError{whyQueryNotOpened(nodes)}
@@ -93,13 +95,15 @@ func (rs *Rounds) plan(
 }
 
 // sealable reports whether at least one coordinator has an epoch key to which nodes can encrypt
-// updates. After a restore, running jobs wait for the first such key.
+// updates. After a restore from backup there is no such key at first, and running jobs wait for
+// one.
 func sealable(s *state.State) bool {
 	return slices.ContainsFunc(s.Coordinators,
 		func(c state.Coordinator) bool { return c.Epoch.Recipient != "" })
 }
 
-// dryRunOpen returns the error that Apply would return for this round.
+// dryRunOpen checks whether the state machine would accept the command that opens a round, without
+// committing it. It returns the error that state.Apply would return.
 func (rs *Rounds) dryRunOpen(s *state.State, open *choirv1.OpenRound) error {
 	b, err := state.Encode(&choirv1.Command{Body: &choirv1.Command_OpenRound{OpenRound: open}})
 	if err != nil {

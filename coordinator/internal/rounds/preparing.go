@@ -12,26 +12,29 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// A node learns about a job's text encoder from its first task. It declines that task, and reports
-// in its polls that it is preparing until it has fetched the encoder and encoded its texts. Rounds
-// are short, so if the job did not wait, only the fastest nodes would train the model.
+// A node learns that a job needs a text encoder when it receives the job's first task. It declines
+// that task, fetches the encoder and encodes its texts. Until it has finished, it reports in its
+// polls that it is "preparing". The job waits for such nodes. Rounds are short, so otherwise only
+// the fastest nodes would train the model.
 
 const (
-	// preparingWait is how long a job waits for preparing nodes. After that, they are treated as
-	// absent.
+	// preparingWait is how long a job waits for nodes that are still fetching its text encoder or
+	// encoding their texts. After that, rounds open without them.
 	preparingWait = 10 * time.Minute
-	// A job waits only while at least 1/preparingShare of its nodes are preparing, so that a few
-	// new nodes do not stall a large fleet.
+	// A job waits for nodes to prepare its text encoder only while at least 1/preparingShare of its
+	// nodes are doing so. This prevents a few new nodes from stalling a large fleet.
 	preparingShare = 10
 )
 
-// preparations records when nodes started preparing for each job. The zero value is ready to use.
+// preparations records, for each job, since when nodes have been fetching the job's text encoder or
+// encoding their texts. The zero value is ready to use.
 type preparations struct {
 	mu    sync.Mutex // guards since
 	since map[string]time.Time
 }
 
-// shouldWait reports whether a job's next round should wait for preparing nodes.
+// shouldWait reports whether a job's next round should wait for nodes that are still fetching the
+// job's text encoder or encoding their texts.
 func (p *preparations) shouldWait(job string, nodes selection, now time.Time) bool {
 	if nodes.preparing == 0 {
 		p.forget(job)
@@ -60,9 +63,11 @@ func isPreparing(j *state.Job, one presence.Status) bool {
 	return one.Preparing && one.Unfit != nil && len(state.EncoderBlobs(j.MustSpec())) > 0
 }
 
-// invitedPreparingNodes reports whether an attempt invited nodes that were still preparing. Such an
-// attempt does not count as a failure. The number of these attempts is limited, so that a Byzantine
-// node cannot keep the job from failing forever. An honest node causes at most one.
+// invitedPreparingNodes reports whether a failed attempt invited nodes that were still preparing
+// the job's text encoder. Such an attempt does not count towards max_attempts.
+//
+// An honest node causes at most one such attempt. A Byzantine node could claim to be preparing
+// forever, so this exemption is limited to as many attempts as there are nodes.
 func (rs *Rounds) invitedPreparingNodes(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) bool {
@@ -71,8 +76,9 @@ func (rs *Rounds) invitedPreparingNodes(
 		len(state.EncoderBlobs(spec)) == 0 {
 		return false
 	}
-	// Check the declines too, because a node that has since become ready no longer reports that it
-	// is preparing.
+	// Check both the nodes' current status and the reasons why they declined the attempt. A node
+	// may have finished preparing the text encoder since it declined, and its status then no longer
+	// shows it.
 	all, why := rs.survey(ctx, s, j, spec), rs.presence.Declined(ctx, s, attempt.Of(r.Key(j.Name)))
 	return slices.ContainsFunc(r.Cohort, func(node string) bool {
 		return all[node].Preparing || why[node].Is(reasons.FetchesEncoder) ||

@@ -10,20 +10,23 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// The overhead of a batch is about the cost of three updates, because its sum is hashed, encrypted,
-// stored and later merged. Large updates therefore wait longer for a batch to fill, and are summed
-// while they wait.
+// Each batch has a fixed cost, because its sum must be hashed, encrypted, stored and later merged.
+// This is about as much work as processing three updates. If updates are large, the collector
+// therefore waits longer so that it can commit fewer, fuller batches. It sums the updates while it
+// waits.
 
-// presum is the running sum of the first updates of the next batch. The collector's busy semaphore
-// is held while the sum exists.
+// presum is the sum of the updates that have arrived so far for the next batch. The collector holds
+// its busy semaphore while this sum exists.
 type presum struct {
 	sum   updatecodec.Sum
 	added []*intake.Update
-	stuck bool // an update could not be added; commit hits the same error and reports it
+	// stuck is true if an update could not be added to the sum. Summing in advance then stops.
+	// Collector.commit later runs into the same error and reports it.
+	stuck bool
 }
 
-// presumNext adds the next pending update to h and reports whether it added one. Masked updates are
-// not summed in advance, because each group has its own sum.
+// presumNext adds the next pending update to the running sum h, and reports whether it added one.
+// Masked updates are not summed in advance, because each masking group needs its own sum.
 func (k *Collector) presumNext(ctx context.Context, h *presum) bool {
 	k.mu.Lock()
 	var next []*intake.Update
@@ -46,7 +49,8 @@ func (k *Collector) presumNext(ctx context.Context, h *presum) bool {
 	h.added = append(h.added, next[0])
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.keepEach { // the batch will not read the payload again
+	// Only the sum of the updates is needed, so free this update's decrypted payload now.
+	if !k.keepEach {
 		next[0].DropPlaintext()
 	}
 	return true
@@ -59,19 +63,20 @@ func (h presum) remaining(batch []*intake.Update) []*intake.Update {
 }
 
 const (
-	// batchDelayRate scales the extra delay with the update size: a batch waits one more second per
-	// batchDelayRate bytes.
+	// The collector waits longer for a batch to fill if the updates are large. It waits one extra
+	// second for every batchDelayRate bytes in the size of an update.
 	batchDelayRate = 10 << 20
-	// maxExtraDelay caps the extra delay, so that the batch is committed before a node switches to
-	// another coordinator.
+	// maxExtraDelay limits the extra time that the collector waits for a batch of large updates to
+	// fill. The batch must be committed before its nodes give up and switch to another coordinator.
 	maxExtraDelay = 3 * time.Second
-	// commitMargin is the time before an attempt's deadline during which batches get no extra
-	// delay.
+	// commitMargin is the time that is reserved for committing a batch before an attempt's
+	// deadline. During this time, the collector does not wait longer than usual for a batch to
+	// fill.
 	commitMargin = 5 * time.Second
 )
 
-// extraDelay returns how much longer than usual the pending updates wait for more updates. k.mu
-// must be held.
+// extraDelay returns how much longer than usual the collector waits for a batch to fill, based on
+// the size of the updates. It returns 0 if no more updates are expected. k.mu must be held.
 func (k *Collector) extraDelay() time.Duration {
 	if len(k.taken) >= k.expected {
 		return 0
@@ -92,8 +97,9 @@ func (k *Collector) slack() time.Duration {
 }
 
 // expectedUpdates estimates how many updates this coordinator will receive in the attempt. Nodes
-// tend to stay with one coordinator, so the estimate is the number received in the previous attempt
-// or, if there was none, an equal share of the goal.
+// tend to stay with one coordinator, so the estimate is the number that it received in the previous
+// attempt. In a job's first attempt, the estimate is the round's goal divided by the number of
+// coordinators.
 func (k *Collector) expectedUpdates() (n int) {
 	s := k.rounds.Replica.State()
 	r := k.key.In(s)

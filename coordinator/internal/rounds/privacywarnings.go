@@ -72,8 +72,10 @@ func maskedJobWarnings(s *state.State, j *state.Job) []string {
 const FixForNoSet = "add nodes, or first let the new nodes participate in one unmasked run"
 
 // whyNoSet explains why the enrolled nodes could not form a fixed set if job j used the masked
-// specification spec. It returns "" if they could. A set needs enough nodes of one kind: either
-// nodes that have sent unmasked reports, or nodes that have not.
+// specification spec. It returns "" if they could.
+//
+// Earlier unmasked reports could be subtracted from a set's sum. A set therefore needs enough nodes
+// that have all sent such reports, or enough nodes that never have.
 func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	plain := s.PlainReporters(j)
 	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())
@@ -87,8 +89,9 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 		smallest, len(seen), len(hidden))
 }
 
-// PlainJobWarnings returns a warning if an unmasked job's reports could be subtracted from masked
-// sums over the same table.
+// PlainJobWarnings returns a warning if an unmasked job reads a table that masked jobs have also
+// used. Coordinators could subtract the job's unmasked reports from the masked sums, which would
+// reveal the values of the remaining nodes.
 func PlainJobWarnings(s *state.State, j *state.Job) []string {
 	if j.Declared().Guarded() {
 		return nil

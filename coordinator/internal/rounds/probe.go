@@ -13,25 +13,27 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// When a group's sum fails its check, the group's survivors perform an extra probe step: each masks
-// a vector of zeros, and the leader identifies the nodes whose result is wrong. The round itself
-// remains in the unmask step.
+// The unmasked sum of a group is checked, and the check fails if a member computed its masks
+// incorrectly. To find that member, the group's survivors perform an extra step, the probe: each of
+// them masks a vector of zeros, and the leader checks the results. In the replicated state, the
+// round remains in the unmask step.
 
 const (
 	stepProbe = choirv1.Step_STEP_PROBE
-	// probeWait is the maximum wait for probes. A node that misses it is probed again the next time
-	// its group's sum fails.
+	// probeWait is how long the leader waits for the nodes to send their test masks (probes). A
+	// node that does not respond in time is tested again the next time that its group's sum is
+	// invalid.
 	probeWait = 30 * time.Second
 )
 
-// groupFailed reports whether the sum of a node's group has failed its check.
+// groupFailed reports whether unmasking the sum of a node's group produced an invalid result.
 func groupFailed(r *state.Round, node string) bool {
 	group, _, placed := r.Masks.Place(node)
 	return placed && r.Masks.Groups[group].Failed
 }
 
-// failedGroups counts the groups in a job's active round whose sums failed their check, and whose
-// survivors must therefore send probes.
+// failedGroups counts the groups in a job's active round whose unmasked sums were invalid. The
+// survivors of these groups must send test masks (probes).
 func failedGroups(j *state.Job) (n int) {
 	if r := j.Active(); r != nil && r.Masks != nil {
 		for _, g := range r.Masks.Groups {
@@ -43,11 +45,13 @@ func failedGroups(j *state.Job) (n int) {
 	return n
 }
 
-// probeSlot returns the mailbox key for a node's probe, which is stored alongside its shares. The
-// key is not a valid node name.
+// probeSlot returns the key under which the leader's mailbox stores a node's test mask (probe). The
+// node's name is already the key of its secret shares for the same step. The result is not a valid
+// node name, so it cannot collide with another key.
 func probeSlot(node string) string { return "probe of " + node }
 
-// readProbe verifies that a probe comes from the given surviving node.
+// readProbe verifies that a test mask (probe) was sent by the given node, which must be a survivor
+// of its group.
 func (u *maskedSetup) readProbe(
 	ctx context.Context, r *state.Round, node string, msg []byte,
 ) (nodeMessage, error) {
@@ -64,8 +68,9 @@ func (u *maskedSetup) readProbe(
 	return nodeMessage{message: msg, probe: true}, nil
 }
 
-// probe waits for the probes of the groups whose sums have failed, and records an incident for each
-// node that computed incorrect masks.
+// probe finds the nodes that caused a group's unmasked sum to be invalid. It waits for a test mask
+// from each survivor of such a group, and records an incident for each node whose mask is
+// incorrect.
 func (m maskedAggregation) probe(ctx context.Context) error {
 	r := m.current()
 	q := stepRequest{step: stepProbe, timeout: probeWait,
@@ -82,7 +87,9 @@ func (m maskedAggregation) probe(ctx context.Context) error {
 	if len(q.nodes) == 0 {
 		return nil
 	}
-	m.Replica.AnnounceCommit() // the survivors' calls are waiting at other coordinators
+	// Notify the other coordinators immediately that a group's sum was invalid. The survivors are
+	// waiting at those coordinators, which must now ask them for probes.
+	m.Replica.AnnounceCommit()
 	if _, err := m.gather(ctx, m.job, r, q); err != nil {
 		return err
 	}
@@ -101,9 +108,9 @@ func (m maskedAggregation) probe(ctx context.Context) error {
 	return nil
 }
 
-// wrongMaskers checks a group's probes and returns the members that computed incorrect masks. If
-// the probes cannot be checked, it logs a warning and returns the empty set, so that the round
-// continues.
+// wrongMaskers checks the test masks (probes) of a group's members, and returns the members whose
+// masks are incorrect. If the probes cannot be checked, it logs a warning and returns the empty
+// set, so that the round continues.
 func (m maskedAggregation) wrongMaskers(
 	ctx context.Context, r *state.Round, group int,
 ) (wrong secagg.Set) {

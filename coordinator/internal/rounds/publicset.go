@@ -26,7 +26,7 @@ type PublicSet struct {
 // specification.
 func TakePublicSets(req *choirv1.SubmitJobRequest) (sets []PublicSet, err error) {
 	if req.Spec == nil {
-		return nil, nil // state.CheckSpec reports this
+		return nil, nil // The request has no job specification. state.CheckSpec reports that error later.
 	}
 	for _, s := range []struct {
 		PublicSet
@@ -77,8 +77,8 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 func (s PublicSet) rows(
 	schema *schemas.Schema, spec *choirv1.JobSpec,
 ) (rows []schemas.Row, err error) {
-	// Numbers in a set always use a decimal point, whatever the format of the original file. AsIs
-	// is set because the submitter has already validated the data.
+	// The submitter has converted the file, so its numbers always use a decimal point. The
+	// submitter has also validated the data, so AsIs is set to skip data validation.
 	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true,
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	limit := jobspec.MaxPublicRows(schema)
@@ -136,7 +136,8 @@ func (rs *Rounds) publicExamples(
 	return x, y, nil
 }
 
-// rootDataset returns FLTrust's root dataset: the first rootSize public examples.
+// rootDataset returns the first p.rootSize public examples. The robust aggregation rule FLTrust
+// trains its reference update on these examples, which it calls the root dataset.
 func (p *ParsedJob) rootDataset(x, y []float32) ([]float32, []float32) {
 	if p.rootSize == 0 || p.rootSize >= len(y) {
 		return x, y
@@ -144,7 +145,8 @@ func (p *ParsedJob) rootDataset(x, y []float32) ([]float32, []float32) {
 	return x[:p.rootSize*p.Schema.Features()], y[:p.rootSize]
 }
 
-// rootDatasetSize returns how many public rows FLTrust trains on; 0 means all.
+// rootDatasetSize returns the number of public rows on which the robust aggregation rule FLTrust
+// trains its reference update. 0 means all rows.
 func rootDatasetSize(spec *choirv1.JobSpec) (int, error) {
 	s, err := jobspec.Settings(spec)
 	if err != nil {

@@ -36,8 +36,8 @@ func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Varian
 	return append(out, &choirv1.Variant{Name: state.VariantFloat32, Blob: j.Served[:]}), nil
 }
 
-// withBest appends the variants of the best round's model to the given list, which holds the
-// variants of the last round's model.
+// withBest appends the variants of the best round's model to out, which holds the variants of the
+// last round's model. It appends nothing unless the job is set to release its best round.
 func (rs *Rounds) withBest(
 	ctx context.Context, p *ParsedJob, j *state.Job, out []*choirv1.Variant,
 ) ([]*choirv1.Variant, error) {
@@ -49,8 +49,9 @@ func (rs *Rounds) withBest(
 		return nil, err
 	}
 	for i := range best {
-		// If both models compress to the same variant, they are equally good. Omit the best round's
-		// model, because the state machine rejects duplicate candidates.
+		// If the best and the last round produce an identical variant, for example after
+		// quantisation, their models are treated as equally good. Omit the best round's model,
+		// because the state machine rejects duplicate candidates.
 		if bytes.Equal(best[i].Blob, out[i].Blob) {
 			return out, nil
 		}

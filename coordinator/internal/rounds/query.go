@@ -33,7 +33,8 @@ func whyQueryNotOpened(nodes selection) *reasons.Reason {
 	return reasons.Join(parts...)
 }
 
-// tooFewAnswers is like tooFewError but for a query.
+// tooFewAnswers returns the error that abandons a query because fewer nodes than the minimum cohort
+// responded.
 func (a leaderAttempt) tooFewAnswers(ctx context.Context, n uint32, within string) *abandonError {
 	have := format.Count(n, "node") + " responded" + within
 	return &abandonError{reasons.Join(reasons.New(reasons.QueryCohort, have, a.spec.MinimumCohort),
