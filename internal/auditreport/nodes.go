@@ -8,29 +8,34 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Node summarises a node's privacy loss from the creation of the federation to the end of the
-// period.
+// Node summarises a node's privacy loss from the creation of the federation to the last day that
+// the report covers.
 type Node struct {
 	Name string `json:"name"`
-	// Epsilon is the budget spent in all private jobs. It is tracked separately for the rows that
-	// arrived on each day, and this is the highest of those totals.
+	// Epsilon is the privacy budget that the node has spent in all private jobs. Spending is
+	// tracked separately for each day on which rows arrived, and Epsilon is the total for the day
+	// with the highest spending.
 	Epsilon float64 `json:"epsilon"`
 	// Unprotected lists the jobs without differential privacy that invited the node. Epsilon does
 	// not cover them.
 	Unprotected []string `json:"unprotected_jobs"`
-	// Queries is the number of exact queries that the node responded to. Epsilon does not cover
-	// them. A query invites every node, but a node responds only if its owner has opted in.
+	// Queries is the number of queries to which the node sent exact results, without differential
+	// privacy. Epsilon does not cover them. Every node is invited to a query, but a node responds
+	// only if its owner has opted in.
 	Queries int `json:"query_answers"`
 
-	// Base is the epsilon of rows that arrived on days that Periods does not list.
+	// Privacy loss is tracked by the day on which rows arrived, and Periods lists it for particular
+	// days. Base is the epsilon of the rows from all other days.
 	Base    float64            `json:"epsilon_of_new_rows"`
 	Periods []oversight.Period `json:"periods"`
-	Units   []string           `json:"units"` // privacy units that the node's private jobs protect
+	// Units lists what the node's private jobs protect (their privacy units), such as a row.
+	Units []string `json:"units"`
 
 	departed bool // true if the node was revoked, retired or withdrawn
 }
 
-// readMembership tracks enrolments, revocations, withdrawals and successions of nodes.
+// readMembership processes the log records in which a node enrols, is revoked, withdraws, or takes
+// over another node's rows (a succession).
 func (r *builder) readMembership(record audit.Record) {
 	switch x := record.(type) {
 	case *audit.Enrolled:
@@ -44,7 +49,9 @@ func (r *builder) readMembership(record audit.Record) {
 		successor, from := r.node(x.Node), r.node(x.From)
 		from.departed = from.departed || x.Basis == audit.BasisFinal
 		successor.Queries += from.Queries
-		for _, job := range from.Unprotected { // the successor holds the rows that these jobs read
+		// The successor has restored the other node's rows. Jobs that read those rows without
+		// differential privacy are therefore listed for the successor too.
+		for _, job := range from.Unprotected {
 			successor.Unprotected = insertSorted(successor.Unprotected, job)
 		}
 		for _, unit := range from.Units {
@@ -61,8 +68,8 @@ func (r *builder) node(name string) *Node {
 	return r.nodes[name]
 }
 
-// addNodes adds each node to the report, with the budget that it had spent as of the last record
-// read.
+// addNodes adds each node to the report, with the privacy budget that it has spent according to the
+// log records read so far.
 func (r *builder) addNodes() {
 	for _, s := range r.ledger.Spending(slices.Sorted(maps.Keys(r.nodes)), r.Delta) {
 		n := *r.nodes[s.Node]
@@ -71,8 +78,8 @@ func (r *builder) addNodes() {
 	}
 }
 
-// addOrders adds the erasure and recall orders that were open at some time in the period, with
-// their status at the end of the period.
+// addOrders adds the erasure and recall orders that were awaiting confirmation at some time in the
+// reporting period. Each order is shown with its status at the end of that period.
 func (r *builder) addOrders(records []audit.Record) {
 	for _, s := range audit.OrdersOf(records) {
 		last := s.Order.TimeMS

@@ -16,9 +16,9 @@ import (
 //go:embed page.html
 var pageTemplate string
 
-// HTML renders the report as a single self-contained page of at most 1 MB. If necessary to fit that
-// size, it aggregates rounds and periods and omits old entries, and the page states what was
-// shortened.
+// HTML renders the report as a single self-contained page of at most 1 MB. If the page would be
+// larger, HTML combines rounds and per-day privacy totals into summaries and omits old entries. The
+// page then states what was shortened.
 func (r *Report) HTML() ([]byte, error) {
 	for d := fullDetail; d > 0; d /= 2 {
 		if b, err := r.render(d); !errors.Is(err, errTooLong) {

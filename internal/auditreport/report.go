@@ -26,7 +26,9 @@ import (
 type Config struct {
 	From, To string // first and last day; empty means the start or the end of the log
 	Root     string // fingerprint of the root certificate used to verify the log
-	AsOf     string // last day of the log, according to its signers; may be empty
+	// AsOf is the last day that the log covers, according to the coordinators that signed it. It
+	// may be empty.
+	AsOf string
 }
 
 // Report describes the activity of a federation in a period. Days are in UTC, in the format
@@ -38,31 +40,38 @@ type Report struct {
 	From    string `json:"from,omitempty"`
 	To      string `json:"to,omitempty"`
 
-	AsOf      string `json:"as_of,omitempty"`       // the log's last day
-	AsOfBasis string `json:"as_of_basis,omitempty"` // the evidence for AsOf; see SignersClaim
+	AsOf string `json:"as_of,omitempty"` // the log's last day
+	// AsOfBasis names the evidence for the date in AsOf. If set, its value is SignersClaim.
+	AsOfBasis string `json:"as_of_basis,omitempty"`
 
 	Summary []Finding `json:"summary"`
 
-	Policy    []Event `json:"policy"` // all policy changes up to the end of the period
-	Jobs      []*Job  `json:"jobs"`
-	Nodes     []Node  `json:"nodes"`
-	Delta     float64 `json:"delta"` // delta at which the nodes' total epsilons are computed
+	// Policy lists all changes to the privacy policy up to the end of the reporting period.
+	Policy []Event `json:"policy"`
+	Jobs   []*Job  `json:"jobs"`
+	Nodes  []Node  `json:"nodes"`
+	// Delta is the differential privacy delta at which the nodes' total epsilons are computed.
+	Delta     float64 `json:"delta"`
 	Incidents []Event `json:"incidents"`
 	Deleted   []Event `json:"deleted"`
 
 	OutsideRounds OutsideRounds `json:"outside_rounds"`
 
-	Acts    []oversight.Act `json:"acts"`            // actions by people during the period
-	Revoked []Event         `json:"revoked_persons"` // all revocations up to the end of the period
+	// Acts lists the actions that people performed during the reporting period.
+	Acts []oversight.Act `json:"acts"`
+	// Revoked lists the people whose credentials were revoked up to the end of the reporting
+	// period.
+	Revoked []Event `json:"revoked_persons"`
 
-	// Erasures and Recalls list the orders that were open at some time in the period, with the
-	// confirmations received by the end of the period.
+	// Erasures and Recalls list the orders that were awaiting confirmation at some time in the
+	// reporting period. They include the confirmations received by the end of that period.
 	Erasures []oversight.Order `json:"erasures"`
 	Recalls  []oversight.Order `json:"recalls"`
 
 	Withdrawals []Event `json:"withdrawals"`
 	Successions []Event `json:"successions"`
-	// note that explains which privacy unit the nodes' epsilons apply to
+	// Unit is a note for the report's readers. It explains what the nodes' epsilons protect (the
+	// privacy unit).
 	Unit string `json:"unit"`
 }
 
@@ -81,26 +90,34 @@ type Event struct {
 	By   string `json:"by,omitempty"`
 }
 
-// Job describes a job that was active in the period.
+// Job describes a job that was active in the reporting period.
 type Job struct {
-	Name        string           `json:"name"`
-	Purpose     string           `json:"purpose"`
-	Terms       *oversight.Terms `json:"terms"`   // terms at the end of the period
-	Privacy     *fedavg.Privacy  `json:"privacy"` // nil without differential privacy
-	Unit        string           `json:"unit,omitempty"`
-	Masks       *Masks           `json:"masks,omitempty"` // nil without secure aggregation
-	ApprovedBy  []string         `json:"approved_by"`     // officers who approved Terms
-	Earlier     []*EarlierTerms  `json:"earlier_terms,omitempty"`
-	Events      []Event          `json:"events"` // all events up to the end of the period
-	Rounds      []*Round         `json:"rounds"` // attempts that opened in the period
-	SharedNoise *SharedNoise     `json:"shared_noise,omitempty"`
+	Name       string           `json:"name"`
+	Purpose    string           `json:"purpose"`
+	Terms      *oversight.Terms `json:"terms"`   // job terms at the end of the reporting period
+	Privacy    *fedavg.Privacy  `json:"privacy"` // nil without differential privacy
+	Unit       string           `json:"unit,omitempty"`
+	Masks      *Masks           `json:"masks,omitempty"` // nil without secure aggregation
+	ApprovedBy []string         `json:"approved_by"`     // officers who approved Terms
+	Earlier    []*EarlierTerms  `json:"earlier_terms,omitempty"`
+	// Events lists everything that happened to the job up to the end of the reporting period.
+	Events []Event `json:"events"`
+	// Rounds has one element for each attempt at a round that started in the reporting period.
+	Rounds      []*Round     `json:"rounds"`
+	SharedNoise *SharedNoise `json:"shared_noise,omitempty"`
 
-	active       bool          // true if the job has a record in the period
-	lastRound    *Round        // latest attempt, which may precede the period
-	currentTerms *EarlierTerms // rounds in the period under the current terms; nil if none yet
+	// active is true if the log has a record about the job within the reporting period.
+	active bool
+	// lastRound is the job's latest attempt at a round. It may be older than the reporting period.
+	lastRound *Round
+	// currentTerms holds the job's current terms and the range of reported rounds that ran under
+	// them. It is nil until the first such round.
+	currentTerms *EarlierTerms
 	update       pendingUpdate
 
-	unmasked, unapproved bool // true if any round in the period was unmasked or unapproved
+	// unmasked is true if a round in the reporting period ran without secure aggregation.
+	// unapproved is true if one ran without an officer's approval.
+	unmasked, unapproved bool
 }
 
 // Masks holds the thresholds of a job's secure aggregation.
@@ -112,11 +129,15 @@ type Masks struct {
 // SharedNoise holds the epsilon limits of a job in which each node adds a share of the noise.
 type SharedNoise struct {
 	HideAmong int `json:"hide_among"`
-	// HonestPeers is the epsilon limit that holds if each sum includes HideAmong honest nodes.
+	// HonestPeers is the job's epsilon limit under the assumption that every aggregated sum
+	// includes at least HideAmong honest nodes, which add their shares of the noise.
 	HonestPeers float64 `json:"epsilon_honest_peers"`
-	Epsilon     float64 `json:"epsilon"` // limit even if no peer is honest
+	// Epsilon is the limit that still holds for a node if none of the other nodes is honest.
+	Epsilon float64 `json:"epsilon"`
 
-	entry, round dp.Price // one-time and per-round privacy costs, assuming honest peers
+	// entry is the privacy cost that a node is charged once in the job, and round is the cost of
+	// each training round. Both assume that the other nodes add their shares of the noise.
+	entry, round dp.Price
 }
 
 func newSharedNoise(p fedavg.Privacy) *SharedNoise {
@@ -140,8 +161,8 @@ type Round struct {
 	Accepted []string `json:"accepted"` // nodes whose updates were accepted
 	// Epsilon is the budget that each invited node has spent in the job, including this round.
 	Epsilon map[string]float64 `json:"epsilon,omitempty"`
-	// HonestPeers is like Epsilon but assumes that peers are honest. It is filled only for jobs
-	// with shared noise.
+	// HonestPeers is like Epsilon, but assumes that the other nodes are honest and add their shares
+	// of the noise. It is set only for jobs in which the nodes add the noise jointly.
 	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
 	Masking     *Masking           `json:"masking,omitempty"`
 	// Updates is the number of times that the job's terms were updated before this round.

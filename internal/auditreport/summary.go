@@ -13,9 +13,11 @@ import (
 
 // Finding is one line of a report's summary.
 type Finding struct {
-	Topic     string `json:"topic"`
-	Text      string `json:"text"`
-	Attention bool   `json:"attention,omitempty"` // true if an officer should review the section
+	Topic string `json:"topic"`
+	Text  string `json:"text"`
+	// Attention is true if a privacy officer should read the report section that the finding
+	// summarises.
+	Attention bool `json:"attention,omitempty"`
 
 	Section string `json:"-"` // HTML anchor of the section with the details
 }
@@ -23,7 +25,8 @@ type Finding struct {
 // maxNamed is the maximum number of jobs, officers or orders that a finding lists by name.
 const maxNamed = 3
 
-// summary returns the report's findings. Their number does not depend on the length of the log.
+// summary returns the findings that make up the report's summary. There is one finding per topic,
+// so the summary stays short however long the log is.
 func (r *builder) summary() []Finding {
 	return []Finding{
 		{Topic: "Policy", Section: "policy", Text: r.policyInForce()},
@@ -70,8 +73,8 @@ func (r *builder) activity() Finding {
 	return f
 }
 
-// jobsWithRounds returns the names of the jobs that ran a round in the period and satisfy the
-// predicate.
+// jobsWithRounds returns the names of the jobs that ran a round in the reporting period and satisfy
+// the predicate.
 func (r *builder) jobsWithRounds(is func(*Job) bool) (names []string) {
 	for _, j := range r.Jobs {
 		if len(j.Rounds) > 0 && is(j) {
@@ -83,7 +86,8 @@ func (r *builder) jobsWithRounds(is func(*Job) bool) (names []string) {
 
 func (j *Job) isQuery() bool { return j.Terms != nil && j.Terms.Question != "" }
 
-// wasAnswered reports whether the job is a query that at least one node responded to in the period.
+// wasAnswered reports whether the job is a query and at least one node responded to it in the
+// reporting period.
 func (j *Job) wasAnswered() bool {
 	hasAnswers := func(r *Round) bool { return len(r.Accepted) > 0 }
 	return j.isQuery() && slices.ContainsFunc(j.Rounds, hasAnswers)
@@ -149,8 +153,9 @@ func (r *builder) approvals() Finding {
 			describeJobs(jobs)+" ran on terms that no officer had approved.")
 	}
 	sentences = append(sentences, describeApprovals(queries, countQueries(len(queries)))...)
-	// Attention is not set here, because the Protection finding already flags every query that
-	// nodes responded to.
+	// List the queries that nodes responded to without an officer's approval. They do not set
+	// f.Attention, because the summary's Protection line already asks for attention whenever nodes
+	// responded to a query.
 	names := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && j.wasAnswered() })
 	if len(names) > 0 {
 		sentences = append(sentences, fmt.Sprintf("Nodes responded to %s (%s) that no officer had "+
@@ -161,8 +166,9 @@ func (r *builder) approvals() Finding {
 	return f
 }
 
-// describeApprovals returns a sentence about who approved the jobs, or nil if none was approved.
-// The all argument is the total number of jobs, already formatted for the sentence.
+// describeApprovals returns a sentence that names the officers who approved the jobs, or nil if no
+// job was approved. The argument named all is the total as it should appear in the sentence, such
+// as "3 jobs".
 func describeApprovals(jobs []*Job, all string) []string {
 	var officers []string
 	approved := 0

@@ -17,13 +17,15 @@ import (
 
 // Tracer looks up the lineage of releases, predictions and nodes in an indexed audit log.
 type Tracer struct {
-	lineage        *audit.Lineage
-	ledger         audit.Ledger
-	capDelta       string // privacy delta of the latest policy; empty without an epsilon cap
+	lineage *audit.Lineage
+	ledger  audit.Ledger
+	// capDelta is the differential privacy delta that goes with the epsilon limit in the latest
+	// privacy policy. It is empty if the policy sets no limit.
+	capDelta       string
 	submitted      map[string]*audit.JobTerms
 	termsInForce   oversight.Jobs
-	decisions      map[string][]Decision   // keyed by job name
-	attempts       map[string][]attempt    // keyed by job name
+	decisions      map[string][]Decision   // officers' decisions, keyed by job name
+	attempts       map[string][]attempt    // attempts at rounds, keyed by job name
 	releaseRecords map[*audit.Released]int // index of each release's record in the log
 	nodes          map[string]bool
 	recalls        []*audit.Order
@@ -65,16 +67,18 @@ func NewTracer(records []audit.Record) *Tracer {
 	return tr
 }
 
-// JobTrace describes a job as it was during the traced rounds.
+// JobTrace describes a job as it was during the rounds that a trace covers. These are the rounds
+// that produced a release, or the rounds that a node contributed to.
 type JobTrace struct {
-	Name        string           `json:"job"`
-	Terms       *oversight.Terms `json:"terms"` // terms of the last traced round
+	Name string `json:"job"`
+	// Terms holds the job terms that were in force in the last round that the trace covers.
+	Terms       *oversight.Terms `json:"terms"`
 	Earlier     []TracedTerms    `json:"earlier_terms,omitempty"`
 	SubmittedBy string           `json:"submitted_by,omitempty"`
 	Decisions   []Decision       `json:"decisions"`
 	Private     bool             `json:"private"`
-	// Epsilon is the highest privacy loss that the job has caused for any row on the traced nodes,
-	// up to the end of the log. It is set only for private jobs.
+	// Epsilon is the highest privacy loss that the job has caused for any row on the nodes in this
+	// trace. It covers the whole log, including later rounds, and is set only for private jobs.
 	Epsilon float64 `json:"epsilon,omitempty"`
 	Delta   float64 `json:"delta,omitempty"`
 }
@@ -98,11 +102,13 @@ func (tr *Tracer) job(name string, nodes []string) JobTrace {
 
 // ReleaseTrace is the lineage of a release: the jobs, rounds and nodes that produced it.
 type ReleaseTrace struct {
-	Name       string          `json:"release"` // MODEL@VERSION
-	Digest     string          `json:"digest"`  // digest of the first variant
-	RollbackTo uint64          `json:"rollback_to,omitempty"`
-	Recalled   bool            `json:"recalled"`
-	Trainings  []TrainingTrace `json:"trainings"` // the release's own job comes first
+	Name       string `json:"release"` // MODEL@VERSION
+	Digest     string `json:"digest"`  // digest of the first variant
+	RollbackTo uint64 `json:"rollback_to,omitempty"`
+	Recalled   bool   `json:"recalled"`
+	// Trainings lists the jobs that contributed to the release, starting with the job that produced
+	// it.
+	Trainings []TrainingTrace `json:"trainings"`
 }
 
 // TrainingTrace describes one job's contribution to a release.
@@ -116,16 +122,19 @@ type TrainingTrace struct {
 	// supplied by an operator. Both are empty if the model was initialised randomly.
 	StartRelease string `json:"start_release,omitempty"`
 	StartFile    string `json:"start_file,omitempty"`
-	// CopyOf is the earlier model in the log that has the same weights as StartFile.
+	// CopyOf is set if the operator's file (StartFile) has the same weights as an earlier model in
+	// the log. It identifies that model.
 	CopyOf *OriginModel `json:"copy_of,omitempty"`
-	// MayBeCopy is true if StartFile could be a copy of an earlier model. The log cannot rule this
-	// out if it lacks the digest of that model's weights.
+	// MayBeCopy is true if the operator's file (StartFile) could be a copy of an earlier model.
+	// This happens if the log has no digest of an earlier model's weights to compare the file with.
 	MayBeCopy bool `json:"may_be_copy,omitempty"`
 }
 
-// OriginModel identifies the model that an operator's file is a copy of.
+// OriginModel identifies an earlier model in the log. It is used when an operator starts a job from
+// a model file that has the same weights as that model.
 type OriginModel struct {
-	Release string `json:"release,omitempty"` // empty for an unreleased model of a round
+	// Release is empty if the model is the result of a round and was never released.
+	Release string `json:"release,omitempty"`
 	Variant string `json:"variant,omitempty"`
 	Job     string `json:"job"`
 	Round   uint64 `json:"round"`
@@ -171,7 +180,8 @@ func (tr *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 // predictionIDSize is the length of a prediction id in bytes.
 const predictionIDSize = 16
 
-// releaseMatcher returns a function that reports whether a release matches text.
+// releaseMatcher returns a function that reports whether a release is the one that the user's text
+// identifies. The text is MODEL@VERSION, a prediction id or the digest of a variant.
 func releaseMatcher(text string) func(*audit.Released) bool {
 	model, number, _ := strings.Cut(text, "@")
 	version, _ := strconv.ParseUint(number, 10, 64)
@@ -210,7 +220,7 @@ func (tr *Tracer) release(r *audit.Released) ReleaseTrace {
 	return out
 }
 
-// recalled reports whether an order has recalled a release's files.
+// recalled reports whether the log contains a recall order for the release.
 func (tr *Tracer) recalled(r *audit.Released) bool {
 	return len(r.Variants) > 0 && slices.ContainsFunc(tr.recalls, func(o *audit.Order) bool {
 		return slices.Contains(o.Blobs, r.Variants[0].Blob)
@@ -221,16 +231,18 @@ func (tr *Tracer) recalled(r *audit.Released) bool {
 // it has spent.
 type NodeTrace struct {
 	Name string `json:"node"`
-	// Epsilon is the budget spent in all private jobs. It is tracked separately for the rows that
-	// arrived on each day, and this is the highest of those totals.
+	// Epsilon is the privacy budget that the node has spent in all private jobs. Spending is
+	// tracked separately for each day on which rows arrived, and Epsilon is the total for the day
+	// with the highest spending.
 	Epsilon  float64        `json:"epsilon"`
 	Delta    float64        `json:"delta"`
 	Jobs     []NodeJobTrace `json:"jobs"`
 	Releases []string       `json:"releases"` // releases trained on the node's data, oldest first
 	Recalled []string       `json:"recalled"` // the subset of Releases that was recalled
-	// PossibleReleases lists other releases that may have been trained on the node's data. They
-	// could derive from copies of earlier models, which the log cannot rule out because it lacks
-	// the digests of those models' weights.
+	// PossibleReleases lists further releases that may have been trained on the node's data. Such a
+	// release descends from a model file that an operator supplied, which could be a copy of an
+	// earlier model. The log cannot rule this out, because it has no digest of the earlier model's
+	// weights.
 	PossibleReleases []string `json:"doubtful,omitempty"`
 }
 
@@ -265,7 +277,9 @@ func (tr *Tracer) Node(node string) (*NodeTrace, error) {
 
 func (tr *Tracer) jobsOf(node string) []NodeJobTrace {
 	jobs, index := []NodeJobTrace{}, map[string]int{}
-	open, accepted := map[string]int{}, map[string][]attempt{} // both keyed by job name
+	// For each job name, open counts the attempts that have started so far, and accepted lists the
+	// attempts in which this node's update was accepted.
+	open, accepted := map[string]int{}, map[string][]attempt{}
 	for _, record := range tr.records {
 		if r, ok := record.(*audit.RoundOpened); ok {
 			open[r.Job]++

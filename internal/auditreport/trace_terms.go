@@ -9,10 +9,11 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// A job's terms can be updated, and officers can make further decisions, after a round has run. A
-// trace therefore shows the terms and decisions that applied to the traced rounds.
+// After a round has run, a job's terms can still change, and officers can approve or halt the job.
+// A trace therefore shows the terms and decisions that applied when its rounds ran, rather than the
+// latest ones.
 
-// TracedTerms lists rounds that ran before a job was updated, with the terms in force at that time.
+// TracedTerms holds an earlier version of a job's terms, and lists the rounds that ran under it.
 type TracedTerms struct {
 	Rounds []uint64         `json:"rounds"`
 	Terms  *oversight.Terms `json:"terms"`
@@ -25,10 +26,11 @@ type Decision struct {
 	Time    time.Time `json:"time"`
 	Reason  string    `json:"reason,omitempty"`
 	Until   string    `json:"until,omitempty"` // last day on which an approval is valid
-	// Later is true if the decision was made after the traced rounds and their release.
+	// Later is true if the officer made the decision after the last round in the trace. In the
+	// trace of a release, the decision must also be later than the release.
 	Later bool `json:"later,omitempty"`
-	// OtherTerms is true if the decision approves terms that differ from those of the last traced
-	// round.
+	// OtherTerms is true if the officer approved a different version of the job terms from the one
+	// that was in force in the trace's last round.
 	OtherTerms bool `json:"other_terms,omitempty"`
 
 	record int
@@ -42,8 +44,8 @@ type attempt struct {
 	terms  *oversight.Terms
 }
 
-// addAttempt records an attempt and its terms. Consecutive attempts with equal terms share one
-// copy.
+// addAttempt records an attempt at a round, with the job terms that were in force. If the terms
+// have not changed since the previous attempt, both attempts point to the same copy.
 func (tr *Tracer) addAttempt(record int, r *audit.RoundOpened) {
 	a, before := attempt{r.Round, record, tr.termsInForce[r.Job].InForce()}, tr.attempts[r.Job]
 	if n := len(before); n > 0 && reflect.DeepEqual(before[n-1].terms, a.terms) {
@@ -52,8 +54,8 @@ func (tr *Tracer) addAttempt(record int, r *audit.RoundOpened) {
 	tr.attempts[r.Job] = append(before, a)
 }
 
-// lastAttempts returns the final attempt at each of the given closed rounds of a job. rounds must
-// be in ascending order.
+// lastAttempts returns the final attempt at each of the given rounds of a job. The rounds must have
+// finished, and must be listed in ascending order.
 func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	for _, a := range tr.attempts[job] {
 		if _, wanted := slices.BinarySearch(rounds, a.round); !wanted {
@@ -67,9 +69,9 @@ func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	return last
 }
 
-// restrictTo keeps only the terms and decisions that apply to the given attempts. The end argument
-// is the index of a log record. A decision is marked as Later if it comes after both that record
-// and the last attempt.
+// restrictTo reduces the job's trace to the terms and officers' decisions that are relevant to the
+// given attempts. It marks a decision as Later if the decision follows both the last attempt and
+// the log record at index end. When a release is traced, end is the index of the release's record.
 func (j *JobTrace) restrictTo(attempts []attempt, end int) {
 	if len(attempts) == 0 {
 		return

@@ -60,8 +60,8 @@ func (d detailLevel) outstanding(o oversight.Order) string {
 
 func advice(orders []oversight.Order) []string { return oversight.Advice(orders...) }
 
-// orders shortens a list of orders. It sorts open orders last, so that completed orders are omitted
-// first.
+// orders shortens a list of erasure or recall orders to fit the page. It omits fully confirmed
+// orders before those that still await confirmations.
 func (d detailLevel) orders(all []oversight.Order) excerpt[oversight.Order] {
 	return newest(slices.SortedStableFunc(slices.Values(all), func(a, b oversight.Order) int {
 		return min(len(a.Outstanding), 1) - min(len(b.Outstanding), 1)
@@ -80,14 +80,15 @@ func (d detailLevel) periods(n Node) []oversight.Period {
 	return oversight.MergePeriods(n.Periods, max(1, int(d)/4))
 }
 
-// span summarises consecutive attempts of a job.
+// span summarises several consecutive attempts at a job's rounds. It is used when the HTML report
+// has no space to list every attempt.
 type span struct {
 	Rounds, Days, States, Accepted string
 	Epsilon                        float64
 }
 
-// spans summarises a job's attempts. It returns nil if the page is large enough to list every
-// attempt.
+// spans groups a job's attempts at rounds into a few summaries, to shorten the HTML report. It
+// returns nil if the page has space to list every attempt.
 func (d detailLevel) spans(j *Job) (spans []span) {
 	if len(j.Rounds) <= int(d) {
 		return nil
@@ -129,7 +130,8 @@ func formatRange[T comparable](from, to T) string {
 	return fmt.Sprint(from, " to ", to)
 }
 
-// participants lists the nodes that participated in a job, each with its number of attempts.
+// participants lists the nodes that participated in a job. Each name is followed by the number of
+// attempts in which the node's update was accepted.
 func (d detailLevel) participants(j *Job) string {
 	accepted := map[string]int{}
 	for _, r := range j.Rounds {

@@ -7,8 +7,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// EarlierTerms holds the terms of a job before an update, and the range of rounds that ran under
-// them.
+// EarlierTerms holds the terms that a job had before an operator changed it, and the range of
+// rounds that ran under them.
 type EarlierTerms struct {
 	FirstRound uint64           `json:"first_round"`
 	LastRound  uint64           `json:"last_round"`
@@ -16,13 +16,16 @@ type EarlierTerms struct {
 	ApprovedBy []string         `json:"approved_by"`
 }
 
-// pendingUpdate tracks which approvals will remain valid when a job's pending update takes effect.
+// pendingUpdate describes a change to a job that has been submitted but is not in effect yet. It
+// tracks which officers' approvals will be valid once the change takes effect.
 type pendingUpdate struct {
-	covered    bool // true if approvals of the current terms also cover the update
+	// covered is true if approvals of the job's current terms remain valid after the change.
+	covered    bool
 	approvedBy []string
 }
 
-// recordTerms records the terms under which an attempt in the period opened.
+// recordTerms is called for each attempt at a round in the reporting period. It records which job
+// terms and approvals were in force when the attempt started.
 func (j *Job) recordTerms(r *Round) {
 	if j.currentTerms == nil {
 		j.currentTerms = &EarlierTerms{FirstRound: r.Round}
@@ -31,7 +34,8 @@ func (j *Job) recordTerms(r *Round) {
 	j.currentTerms.ApprovedBy, r.Updates = slices.Clone(j.ApprovedBy), j.Terms.Updates
 }
 
-// approve records an approval. It returns the text that follows the word "approved" in the event.
+// approve records that an officer approved the job. If the approval includes a pending change to
+// the job, it returns a phrase to append to the event's description. Otherwise it returns "".
 func (j *Job) approve(d *audit.Decision) string {
 	j.ApprovedBy = insertSorted(j.ApprovedBy, d.Officer)
 	if u := j.Terms.Update; u == nil || u.Digest() != d.Terms {
@@ -47,7 +51,7 @@ func (r *builder) readUpdate(j *Job, x *audit.JobUpdated) {
 		oversight.DescribeChanges(j.Terms.Changes(j.Terms.Update)))
 }
 
-// settleUpdate records that a job's pending update was withdrawn or took effect.
+// settleUpdate records that a pending change to a job was withdrawn or took effect.
 func (r *builder) settleUpdate(j *Job, x *audit.UpdateSettled) {
 	if x.Withdrawn {
 		r.add(&j.Events, "the pending update was withdrawn")

@@ -40,8 +40,8 @@ func AUC[F Float](scores, targets []F) float64 {
 	return won / (positives * below)
 }
 
-// AveragePrecision returns the area under the precision-recall curve, without interpolation. Equal
-// scores share a threshold.
+// AveragePrecision returns the area under the precision-recall curve, without interpolation.
+// Examples with equal scores form a single point on the curve.
 func AveragePrecision(scores, targets []float32) float64 {
 	order := make([]int, len(scores))
 	for i := range order {

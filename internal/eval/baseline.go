@@ -12,8 +12,8 @@ type Baseline struct {
 	Counts    []float64 // number of rows per class; nil for a numeric label
 }
 
-// NewBaseline returns an empty baseline for a label with the given number of classes, which is 1 or
-// 2 for a binary label.
+// NewBaseline returns an empty baseline for a label with the given number of classes. For a binary
+// label, pass either 1 or 2.
 func NewBaseline(classes int) Baseline { return Baseline{Counts: make([]float64, max(classes, 2))} }
 
 // Add adds a label: a number, or the index of a class.
@@ -30,8 +30,10 @@ func (b Baseline) Mean() float64 { return b.Sum / b.Rows }
 // Majority returns the number of rows in the most frequent class.
 func (b Baseline) Majority() float64 { return slices.Max(b.Counts) }
 
-// Logits returns the outputs of a classifier that predicts the class frequencies: the log odds for
-// one output, otherwise the log priors. Half a row is added to each class to keep them finite.
+// Logits returns the outputs of a classifier that always predicts the observed class frequencies.
+// For a model with one output this is the log odds, and otherwise the logarithm of each class's
+// frequency. 0.5 is added to each class count, so that an empty class does not give an infinite
+// logit.
 func (b Baseline) Logits(outputs int) []float32 {
 	if outputs == 1 {
 		return []float32{float32(math.Log((b.Counts[1] + .5) / (b.Counts[0] + .5)))}
@@ -64,9 +66,9 @@ func ChanceOf(y []float32, classes int) (c Chance) {
 	return c
 }
 
-// Beaten reports whether a model's accuracy, loss or AUC is clearly better than chance. The auc
-// argument may be nil. If all labels belong to one class, the question is meaningless, because
-// chance is already perfect; Beaten then returns true.
+// Beaten reports whether a model's accuracy, loss or AUC is clearly better than that of guessing
+// from the class frequencies. The auc argument may be nil. If all labels belong to one class,
+// guessing is already perfect and no model could beat it, so Beaten returns true.
 func (c Chance) Beaten(accuracy, loss float64, auc *float64) bool {
 	const minErrorReduction, maxLossRatio, minAUC = .2, .98, .55
 	return c.Accuracy == 1 || accuracy-c.Accuracy > minErrorReduction*(1-c.Accuracy) ||

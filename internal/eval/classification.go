@@ -65,7 +65,7 @@ func F1(outputs []float32, classes int, targets []float32) float64 {
 	sum, present := 0.0, 0
 	for c := first; c < len(correct); c++ {
 		if occurrences[c] > 0 {
-			sum += 2 * float64(correct[c]) / float64(occurrences[c]) // 2TP/(2TP+FP+FN)
+			sum += 2 * float64(correct[c]) / float64(occurrences[c]) // F1 = 2TP/(2TP+FP+FN)
 			present++
 		}
 	}
@@ -74,7 +74,8 @@ func F1(outputs []float32, classes int, targets []float32) float64 {
 
 // CalibrationError returns the expected calibration error over equal-width bins (Guo et al. 2017).
 func CalibrationError(outputs []float32, classes int, targets []float32, bins int) float64 {
-	gaps := make([]float64, bins) // sum of confidence − outcome
+	// For each bin, gaps sums the predicted probability minus the actual outcome (0 or 1).
+	gaps := make([]float64, bins)
 	for i, y := range targets {
 		row := outputs[i*classes : (i+1)*classes]
 		p, outcome := confidence(row), 0.0

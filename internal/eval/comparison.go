@@ -5,9 +5,12 @@ import "math"
 // Comparison compares the losses of two models on the same rows: a reference model, such as the one
 // being served, and a candidate. The zero value is an empty comparison.
 type Comparison struct {
-	Reference, Candidate float64 // sums of the losses
-	Gain                 Sample  // per-row values of reference − candidate
-	relativeGain         Sample  // per-row values of (reference − candidate) / (reference + candidate)
+	Reference, Candidate float64 // each model's total loss over all rows
+	// Gain summarises, over all rows, the reference model's loss minus the candidate's loss.
+	Gain Sample
+	// relativeGain is like Gain, but each row's difference is divided by the sum of the row's two
+	// losses.
+	relativeGain Sample
 }
 
 // Compare builds a Comparison from the per-row losses of two models.
@@ -46,9 +49,9 @@ type MinEffect struct {
 	Absolute float64
 }
 
-// grossRatio is how many times larger the candidate's mean loss must be than the reference's for
-// Worse to also test the rows' relative differences. For squared errors, it corresponds to twice
-// the RMSE.
+// grossRatio is the factor by which a candidate's mean loss must exceed the reference model's to
+// count as a very large increase. Worse then runs a second test that is less sensitive to outliers.
+// For squared errors, a factor of 4 means twice the RMSE.
 const grossRatio = 4
 
 // Worse reports whether the candidate is worse than the reference. Its mean loss must be higher by

@@ -23,12 +23,15 @@ const MaxCrossEntropy = 64
 // there are no examples, and for multi-class models. A NaN logit is treated as the worst possible
 // prediction, so invalid outputs never improve a model's metrics.
 type Evaluation struct {
-	Examples int64 // number of examples, at least 0; equals the total count in both histograms
+	// Examples is the number of examples, and is never negative. If there are histograms, their
+	// counts add up to this number.
+	Examples int64
 	Correct  int64 // number of correctly classified examples
 	Loss     int64 // sum of cross entropies in units of 2^-20 nats; each is capped at 64 nats
 	// Positives is the histogram of the examples with label 1, lowest logits first. It may be nil.
 	Positives []int64
-	Negatives []int64 // like Positives, for label 0
+	// Negatives is the histogram of the examples with label 0, lowest logits first. It may be nil.
+	Negatives []int64
 	// Sums holds additional task-specific sums (see model/task), and may be nil. Each example adds
 	// at most 2^26 to a sum.
 	Sums []int64
@@ -47,7 +50,8 @@ type Evaluation struct {
 // mapping needs only one addition and one division, so its result is bit-identical on every
 // processor.
 func Bin(z float64) int {
-	z = min(max(z, -math.MaxFloat32), math.MaxFloat32) // avoids ∞/∞, which is NaN
+	// Clamp an infinite logit, because the division below would otherwise give NaN.
+	z = min(max(z, -math.MaxFloat32), math.MaxFloat32)
 	squashed := z / (1 + math.Abs(z))
 	return int(min((squashed+1)*(Bins/2), Bins-1))
 }
@@ -170,16 +174,17 @@ func (e Evaluation) AUCMillionths() int64 {
 	return twice.Div(twice, pairs).Int64()
 }
 
-// LossOfAUCWithin reports whether the AUC of e is no more than a tolerance below the AUC of the
-// reference evaluation (ref). The tolerance (ppm) is in millionths. It uses exact integer
-// arithmetic, and returns false if either evaluation lacks a class.
+// LossOfAUCWithin reports whether the AUC of e is at most ppm millionths below the AUC of the
+// reference evaluation ref. It uses exact integer arithmetic. It returns false if either evaluation
+// has no positive or no negative examples.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
-	a, m := ref.ranks() // AUC = a / 2m
+	a, m := ref.ranks() // The AUC of ref is a/(2m), and the AUC of e is b/(2n).
 	b, n := e.ranks()
 	if m.Sign() == 0 || n.Sign() == 0 {
 		return false
 	}
-	// a/2m - b/2n ≤ ppm/10^6  ⇔  10^6·(a·n - b·m) ≤ 2·ppm·m·n
+	// The condition is a/(2m) - b/(2n) ≤ ppm/10^6. To avoid division, test the equivalent 10^6·(a·n
+	// - b·m) ≤ 2·ppm·m·n.
 	left := new(big.Int).Sub(new(big.Int).Mul(a, n), new(big.Int).Mul(b, m))
 	left.Mul(left, big.NewInt(1_000_000))
 	right := new(big.Int).Mul(m, n)

@@ -17,17 +17,19 @@ type Aggregate int
 
 // The supported values of Aggregate.
 const (
-	PlainMean     Aggregate = iota // the mean itself, as for accuracy or NDCG
-	RootMean                       // the root of the mean, as for RMSE
-	MeanPlacement                  // the mean of Placements, which is the AUC
+	PlainMean Aggregate = iota // The metric is the mean itself, as for accuracy or NDCG.
+	RootMean                   // The metric is the square root of the mean, as for RMSE.
+	// The metric is the AUC, which is the mean of the scores that Placements returns.
+	MeanPlacement
 )
 
-// Placements returns the per-row scores for the AUC of binned logits (DeLong et al. 1988). A row's
-// value is the fraction of rows of the opposite class against which it is ranked correctly. Each
-// class has half of the total weight, so the weighted mean is the AUC. All weights are 0 if a class
-// is absent.
+// Placements splits the AUC of binned logits into one score per row (DeLong et al. 1988). Each row
+// is paired with every row of the opposite class, and its score is the fraction of those pairs that
+// the model ranks correctly. Each class gets half of the total weight, so the weighted mean of the
+// scores is the AUC. All weights are 0 if a class is absent.
 func Placements(logits, targets []float32) []RowScore {
-	var below [2][Bins + 1]float64 // per class and bin, the number of rows in lower bins
+	// below[class][bin] is the number of rows of that class whose logits fall in lower bins.
+	var below [2][Bins + 1]float64
 	for i, z := range logits {
 		below[int(targets[i])][Bin(float64(z))+1]++
 	}
@@ -61,15 +63,17 @@ func Placements(logits, targets []float32) []RowScore {
 // resulting intervals is used.
 type ClusteredInterval struct {
 	Aggregate  Aggregate
-	Confidence float64 // such as 0.95
-	// MinClusters is the minimum number of clusters, and must be at least 2. A clustering with
-	// fewer clusters is ignored. It is also the minimum number of rows for computing an interval at
-	// all; for an AUC, each class needs that many rows.
+	Confidence float64 // confidence level, such as 0.95
+	// MinClusters must be at least 2. A way of grouping the rows, such as by customer, is ignored
+	// if it yields fewer than MinClusters groups. No interval is computed at all if there are fewer
+	// than MinClusters rows. For an AUC, each class needs that many rows.
 	MinClusters int
 }
 
-// Margin returns half the width of the interval. ok is false if there are too few rows. Each
-// clustering maps every row to a cluster number; clusters are numbered consecutively from 0.
+// Margin returns half the width of the confidence interval for the difference between two models,
+// given their row scores a and b. ok is false if there are too few rows. Each clustering is one way
+// of grouping the rows, such as by customer. It holds each row's group number, and groups are
+// numbered consecutively from 0.
 func (c ClusteredInterval) Margin(a, b []RowScore, clusterings ...[]int32) (_ float64, ok bool) {
 	differences, rows := c.Aggregate.influences(a)
 	if rows < c.MinClusters {
@@ -92,8 +96,9 @@ func (c ClusteredInterval) Margin(a, b []RowScore, clusterings ...[]int32) (_ fl
 	return margin, true
 }
 
-// marginOfSum returns the margin of error of a sum of independent, zero-mean terms. The degrees of
-// freedom are limited by the effective number of rows.
+// marginOfSum returns the margin of error of a sum of independent, zero-mean terms. It uses
+// Student's t distribution, with the number of terms as the sample size, or the rows argument if
+// that is smaller.
 func (c ClusteredInterval) marginOfSum(terms []float64, rows int) float64 {
 	squares, n := 0.0, float64(min(len(terms), rows))
 	for _, term := range terms {
@@ -102,8 +107,9 @@ func (c ClusteredInterval) marginOfSum(terms []float64, rows int) float64 {
 	return studentCritical(c.Confidence, n-1) * math.Sqrt(squares*n/(n-1))
 }
 
-// influences returns each row's first-order influence on the metric. effectiveRows is the number of
-// rows with a positive weight; for an AUC, it counts only the rarer class.
+// influences returns how much each row moves the metric, in a linear approximation (the influence
+// function). effectiveRows is the number of rows with a positive weight. For an AUC, it counts only
+// the rows of the rarer class.
 func (a Aggregate) influences(rows []RowScore) (each []float64, effectiveRows int) {
 	var sum, weights float64
 	var positives int
@@ -118,7 +124,8 @@ func (a Aggregate) influences(rows []RowScore) (each []float64, effectiveRows in
 	}
 	mean, slope := sum/weights, 1.0
 	switch {
-	// each class alone estimates the AUC but has half the weight, so scale by 2
+	// For an AUC, the rows of either class give a complete estimate on their own, but each class
+	// has only half of the total weight. A row's influence is therefore doubled.
 	case a == MeanPlacement:
 		slope, effectiveRows = 2, min(positives, effectiveRows-positives)
 	case a == RootMean && mean > 0:

@@ -7,12 +7,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// MeanRatioKey and MeanRatioTitle identify the mean ratio: the mean prediction divided by the mean
-// label. It shows whether a model is calibrated on average. AUC does not measure calibration, and
-// the expected calibration error is always small for a rare label.
+// MeanRatioKey and MeanRatioTitle identify the mean ratio, which is the mean prediction divided by
+// the mean label. It shows whether a model is calibrated on average. Other metrics can miss this:
+// AUC does not measure calibration, and the expected calibration error is always small for a rare
+// label.
 const MeanRatioKey, MeanRatioTitle = "mean_ratio", "mean answer over mean label"
 
-// HasMeanRatio reports whether a schema's label is a boolean or a number that is never negative.
+// HasMeanRatio reports whether MeanRatio is meaningful for a schema. The label must be a boolean,
+// or a number that is never negative.
 func HasMeanRatio(s *schemas.Schema) bool {
 	label := s.LabelColumn()
 	return label.Kind == schemas.Boolean || label.Kind == schemas.Numeric && label.Min >= 0
@@ -42,7 +44,7 @@ func MeanRatio(stats *schemas.Statistics, outputs, y []float32) (ratio float64, 
 func MeanRatioOfRows(
 	predict func(x, outputs []float32), width int, stats *schemas.Statistics, rows []schemas.Row,
 ) (ratio float64, ok bool) {
-	const batchSize = 256 // limits the memory used for features
+	const batchSize = 256 // Rows are converted to features in batches, to limit memory use.
 	outputs, y := make([]float32, len(rows)*width), make([]float32, 0, len(rows))
 	for batch := range slices.Chunk(rows, batchSize) {
 		x, targets := stats.Matrix(batch)

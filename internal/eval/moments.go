@@ -37,7 +37,8 @@ func (m Moments) Variance() float64 {
 	return math.Max(float64(m.Squares)/Grid-n*mean*mean, 0) / (n - 1)
 }
 
-// Consistent reports whether some set of real numbers could produce this count and these sums.
+// Consistent reports whether the count, sum and sum of squares are mathematically possible
+// together. For example, they must not imply a negative variance.
 func (m Moments) Consistent() bool {
 	return m.Count >= 0 && m.Squares >= 0 && (m.Count > 0 || m.Squares == 0) &&
 		product(m.Sum, m.Sum).Cmp(product(m.Count, Grid, m.Squares)) <= 0
@@ -53,7 +54,9 @@ func (m Moments) Exceeds(tenths int32) bool {
 	case tenths == 0 || m.Sum > 0 && tenths < 0 || m.Sum <= 0 && tenths > 0:
 		return m.Sum > 0
 	}
-	// mean² / (variance/n) = (n − 1)·sum² / (n·Grid·squares − sum²)
+	// Compare the squared t statistic with the squared threshold. The squared statistic is mean² /
+	// (variance/n), which equals (n − 1)·sum² / (n·Grid·squares − sum²). Cross-multiplying avoids
+	// the division.
 	spread := product(m.Count, Grid, m.Squares)
 	spread.Sub(spread, product(m.Sum, m.Sum))
 	spread.Mul(spread, product(int64(tenths), int64(tenths)))

@@ -10,7 +10,7 @@ import (
 func Rank(scores []float32, target int, seen []int32) int {
 	rank := 0
 	for _, z := range scores {
-		if z >= scores[target] { // includes the target itself
+		if z >= scores[target] { // This also counts the target item itself, so the best rank is 1.
 			rank++
 		}
 	}
@@ -32,7 +32,8 @@ func NDCG(ranks []int, k int) float64 {
 	return meanGain(ranks, k, func(rank int) float64 { return 1 / math.Log2(1+float64(rank)) })
 }
 
-// meanGain returns the mean gain over all ranks. Ranks greater than k have a gain of 0.
+// meanGain applies the gain function to each rank and returns the mean of the results. Ranks
+// greater than k contribute 0.
 func meanGain(ranks []int, k int, gain func(rank int) float64) float64 {
 	sum := 0.0
 	for _, rank := range ranks {

@@ -28,8 +28,8 @@ func meanError[F Float](predictions, targets []F, loss func(float64) float64) fl
 }
 
 // LabelScale returns the mean and the standard deviation of a numeric label, in the label's
-// original unit. A long-tailed label spreads differently above and below the mean; the larger
-// deviation is returned.
+// original unit. For a long-tailed label, the spread above the mean differs from the spread below
+// it, and LabelScale returns the larger of the two.
 func LabelScale(stats *schemas.Statistics) (mean, stdDev float64) {
 	mean = stats.Value(0)
 	return mean, max(stats.Value(1)-mean, mean-stats.Value(-1))

@@ -16,7 +16,8 @@ type Sample struct {
 // Add adds a number, unless it is NaN.
 func (s *Sample) Add(x float64) {
 	if !math.IsNaN(x) {
-		// the conversion prevents a fused multiply-add, for reproducibility
+		// The float64 conversion stops the compiler from using a fused multiply-add, so that the
+		// result is the same on every processor.
 		*s = s.Plus(Sample{1, x, float64(x * x)})
 	}
 }

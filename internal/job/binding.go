@@ -7,13 +7,17 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// A binding links a key of a Description to a field of a JobSpec.
+// A binding converts one setting in both directions between a job file (a key of Description) and
+// the specification that is sent to the coordinators (a field of JobSpec).
 type binding struct {
-	write func() error // sets the field from the key, or rejects the key's value
-	read  func() error // sets the key from the field
+	// write copies the job file's value to the specification, or returns an error if the value is
+	// invalid.
+	write func() error
+	read  func() error // read copies the specification's value back to the job description.
 }
 
-// converted binds a key to a field that has a different type or unit.
+// converted returns a binding between a job file key and a JobSpec field that has a different type
+// or unit.
 func converted[K, F any](value *K, field *F, write func(K) (F, error), read func(F) K) binding {
 	return binding{
 		write: func() (err error) {
@@ -27,14 +31,15 @@ func converted[K, F any](value *K, field *F, write func(K) (F, error), read func
 	}
 }
 
-// same binds a key to a field that holds the same value without conversion.
+// same returns a binding between a job file key and a JobSpec field that holds the same value
+// without conversion.
 func same[T comparable](value, field *T) binding {
 	var zero T
 	return unlessDefault(value, field, zero)
 }
 
-// unlessDefault binds a key to a field that is left empty when the key has its default value. Older
-// coordinators, which do not have the field, then still accept the job.
+// unlessDefault returns a binding that leaves the JobSpec field empty if the job file key has its
+// default value. Older coordinators, which do not have the field, then still accept the job.
 func unlessDefault[T comparable](value, field *T, fallback T) binding {
 	return converted(value, field,
 		func(v T) (T, error) { return omitDefault(v, fallback), nil },
@@ -48,7 +53,8 @@ func omitDefault[T comparable](value, fallback T) (kept T) {
 	return kept
 }
 
-// name binds the name of a job or a model, and validates it.
+// name returns a binding that validates the name of a job or a model and copies it to a JobSpec
+// field.
 func name(key string, value, field *string) binding {
 	return converted(value, field, func(v string) (string, error) {
 		if err := setting.CheckName(v); err != nil {
@@ -62,8 +68,9 @@ func percent(value *setting.Percent, field *uint32) binding {
 	return same((*uint32)(value), field)
 }
 
-// milliseconds binds a duration key to a field in milliseconds. The duration must be between 0 and
-// the maximum (hi). The field is left empty when the duration equals its default (fallback).
+// milliseconds returns a binding between a duration in a job file and a JobSpec field in
+// milliseconds. The duration must be between 0 and hi. The field is left empty if the duration
+// equals its default, which is given as fallback.
 func milliseconds(
 	key string, value *time.Duration, field *uint64, fallback, hi time.Duration,
 ) binding {

@@ -45,8 +45,8 @@ func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	return all, err
 }
 
-// formatDuration describes the time limit of a job's rounds. For a job that does not set duration,
-// it shows the upper limit.
+// formatDuration describes the time limit of a job's rounds. A job that does not set duration has a
+// flexible limit, and the text then gives its maximum, such as "up to 2h0m0s".
 func formatDuration(spec *choirv1.JobSpec) string {
 	if spec.LongestMs > 0 {
 		return "up to " + fromMilliseconds(spec.LongestMs).String()
@@ -75,8 +75,8 @@ func (c *changeList) add(key, how string) {
 	*c = append(*c, &choirv1.JobChange{Key: key, How: how})
 }
 
-// compare adds the keys that differ between two versions of a section. prefix is empty or ends with
-// a dot.
+// compare takes the old and new versions of one section of the settings, and adds a change for each
+// key that differs. prefix is the section's path followed by a dot, or empty at the top level.
 func (c *changeList) compare(prefix string, was, now reflect.Value) {
 	for i := range was.NumField() {
 		field, a, b := was.Type().Field(i), was.Field(i), now.Field(i)
@@ -97,14 +97,17 @@ func formatChange(was, now any) string {
 	return "from " + formatValue(was) + " to " + formatValue(now)
 }
 
-// maxValueLength is the maximum length, in characters, at which a value is shown.
+// maxValueLength is the number of characters after which a setting's value is truncated in a list
+// of changes.
 const maxValueLength = 120
 
 func formatValue(value any) string {
 	v := reflect.ValueOf(value)
 	switch v.Kind() {
 	case reflect.String, reflect.Slice, reflect.Map, reflect.Pointer,
-		reflect.Int: // a count of 0, such as epochs: 0, means that the key is not set
+		// An int setting with the value 0, such as epochs: 0, is not set, so it is also shown as
+		// "none".
+		reflect.Int:
 		if v.IsZero() {
 			return "none"
 		}

@@ -9,22 +9,24 @@ import (
 	"choir.example/model"
 )
 
-// NoCodec is the value of compression.codec that disables the default codec.
+// NoCodec is the value of the job file key compression.codec that turns off the adaptive
+// quantisation of updates, which is otherwise the default.
 const NoCodec = "none"
 
-// HasCodec reports whether the settings use the adaptive codec.
+// HasCodec reports whether the settings use the adaptive codec, which adapts the quantisation grid
+// to the magnitude of the updates in each round.
 func HasCodec(s *fedavg.Settings) bool { return s.Compression.Codec == fedavg.CodecAdaptive }
 
-// SetsCompression reports whether the job sets any compression key other than histograms. Such a
-// job has chosen between the adaptive codec and a fixed quantisation grid, so the default codec
-// does not apply.
+// SetsCompression reports whether the job sets any key in its compression section, other than
+// histograms. Such a job has chosen how its updates are quantised, so it does not get the adaptive
+// codec by default.
 func (d *Description) SetsCompression() bool {
 	return d.Compression != fedavg.Compression{Histograms: d.Compression.Histograms}
 }
 
-// SetExactHistograms makes the default of compression.histograms explicit: for a tree model that
-// does not set the key, it sets it to exact. This is needed because job specifications omit that
-// value.
+// SetExactHistograms sets compression.histograms to "exact" for a tree model that leaves the key
+// empty. A job specification stores "exact" by omitting the key, so this restores the value in
+// settings that were read from a specification.
 func SetExactHistograms(s *fedavg.Settings) {
 	if s.Architecture.Name == model.TreesName {
 		s.Compression.Histograms = cmp.Or(s.Compression.Histograms, family.ExactHistograms)
@@ -32,18 +34,19 @@ func SetExactHistograms(s *fedavg.Settings) {
 }
 
 // IsPrivateAndMasked reports whether a job uses both differential privacy and secure aggregation.
-// Such a job does not use the adaptive codec by default. With that codec a round's sum can
-// overflow, and the round is then void but has still spent privacy budget.
+// Such a job does not use adaptive quantisation (the adaptive codec) by default, because a round's
+// sum can then overflow. The round would produce no model, but would still spend privacy budget.
 func IsPrivateAndMasked(s *fedavg.Settings) bool {
 	return s.Privacy.Protects() && mechanism.MasksOf(s.Privacy).On
 }
 
-// defaultsToCodec reports whether the job uses the adaptive codec by default. The number of rounds
-// must already be set. The argument is true if an earlier version of the job used the codec. The
-// job then keeps the codec even if it saves no traffic.
+// defaultsToCodec reports whether the job should get adaptive quantisation (the adaptive codec) by
+// default. d.Rounds must already be set. Pass true for had if an earlier version of the job used
+// the codec. The job then keeps the codec even if it saves no network traffic.
 func (d *Description) defaultsToCodec(had bool) bool {
-	// The codec saves nothing if a masked job has only one round. The first masked updates of a run
-	// are sent exactly, and a count-based model is downloaded in full.
+	// The codec saves no traffic in a masked job with only one round. Uploads are not smaller,
+	// because the first masked updates of a run are always sent at full precision. Downloads are
+	// not smaller either, because a count-based model is always downloaded in full.
 	single := d.Rounds == 1 && (d.Every == 0 || d.FamilyPart().Rounds == 1)
 	saves := d.Rounds > 0 && !(single && mechanism.MasksOf(d.Privacy).On)
 	return (saves || had) && !IsPrivateAndMasked(&d.Settings)

@@ -20,21 +20,23 @@ type Basis struct {
 	// Start holds the settings of the release that the job starts from. It is nil if there is no
 	// such release, or if the release has not been looked up yet.
 	Start *fedavg.Settings
-	// Lines maps each key in the job file to its line, so that an explicit 0 is not replaced by a
-	// default. It may be nil.
+	// Lines maps each key in the job file to its line number. It shows which keys the file sets, so
+	// that an explicit 0 is not replaced by a default. It may be nil.
 	Lines map[string]int
 	// LegacyDefaults selects the defaults of protocol version 2, which older nodes support.
 	LegacyDefaults bool
-	// SharedOnly disables personal models and gate_answers unless the job enables them. This was
-	// the behaviour before protocol version 4.
+	// SharedOnly selects the defaults from before protocol version 4: personal models and the
+	// gate_answers setting are off unless the job file turns them on.
 	SharedOnly bool
-	// Codec selects the adaptive codec, where suitable, for a job that does not configure
-	// compression. Experiments leave it false.
+	// Codec makes adaptive quantisation of updates (the adaptive codec) the default, where it is
+	// suitable. It has no effect on a job that configures compression itself. Experiments leave it
+	// false.
 	Codec bool
-	// HadCodec is true if the job updates an existing job that uses the adaptive codec.
+	// HadCodec is true if this job is a new version of an existing job that uses adaptive
+	// quantisation (the adaptive codec).
 	HadCodec bool
-	// Coarse makes coarse histograms the default for trees that use the adaptive codec. Experiments
-	// leave it false.
+	// Coarse makes "coarse" the default of compression.histograms, which gives smaller updates. It
+	// applies only to tree models that use the adaptive codec. Experiments leave it false.
 	Coarse bool
 }
 
@@ -45,7 +47,9 @@ func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
 // docs/reference/defaults.md gives the reasons.
 func (d Description) Complete(b Basis) Description {
 	if d.Start != "" && b.Start == nil && isUnspecified(d.Architecture) {
-		d.Architecture.Frozen = nil // cannot be applied until the release's layers are known
+		// The job inherits its layers from a release that has not been looked up yet, so the list
+		// of layers to freeze cannot be applied. Ignore it for now.
+		d.Architecture.Frozen = nil
 	}
 	if d.Personalise == nil && d.personalisesByDefault(b) {
 		d.Personalise = new(true)
@@ -73,7 +77,7 @@ func (d Description) Complete(b Basis) Description {
 	return d
 }
 
-// FamilyPart returns what the job's model family needs and offers.
+// FamilyPart returns the capabilities that the job's model family needs and offers.
 func (d *Description) FamilyPart() capability.Part { return family.Part(d.Family(d.Architecture)) }
 
 // HasDefaultSettings reports whether the job leaves architecture, local and strategy unset.
@@ -116,9 +120,9 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 	return l
 }
 
-// inherit copies the settings that define the model's structure from the release that the job
-// continues training. It keeps any that the job sets itself. The argument holds the release's
-// settings, and may be nil.
+// inherit is for a job that continues training an existing release. It copies the settings that
+// define the model's structure from that release, except those that the job sets itself. start
+// holds the release's settings, and may be nil.
 func (d *Description) inherit(start *fedavg.Settings) {
 	if start == nil {
 		return
@@ -136,9 +140,10 @@ func (d *Description) inherit(start *fedavg.Settings) {
 	}
 }
 
-// withFrozen returns a copy of the architecture in which the patterns select the frozen layers. If
-// patterns is nil, it changes nothing. Frozen scale layers stay frozen, because in an imported
-// model they hold the units of the inputs and the label.
+// withFrozen returns a copy of the architecture in which only the layers that match the patterns
+// are frozen. If patterns is nil, it changes nothing. As an exception, scale layers that were
+// frozen stay frozen, because an imported model uses them to convert the units of its inputs and
+// its label.
 func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 	if patterns == nil {
 		return a
@@ -152,21 +157,22 @@ func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 
 func isFrozenScale(l model.LayerSpec) bool { return l.Frozen && l.Kind == "scale" }
 
-// maskedLeafRows is the default of leaf_rows for masked trees. LightGBM uses the same default.
+// maskedLeafRows is the default minimum number of rows in a leaf (leaf_rows) for tree models with
+// secure aggregation. LightGBM uses the same default.
 const maskedLeafRows = 20
 
-// limitLeafSize sets a default minimum leaf size for masked trees, so that no leaf's sum comes from
-// only a few rows.
+// limitLeafSize sets a default minimum number of rows per leaf for a tree model with secure
+// aggregation, so that no leaf's value is computed from only a few rows.
 func (d *Description) limitLeafSize() {
 	if a := &d.Architecture; a.Name == model.TreesName && mechanism.MasksOf(d.Privacy).On {
 		a.LeafRows = cmp.Or(a.LeafRows, maskedLeafRows)
 	}
 }
 
-// completeCohort sets defaults for minimum_cohort and over_selection_percent in a masked job, to
-// suit the size of its groups. If the goal is only just above the minimum cohort, a single node
-// that declines would make the attempt fail. In that case the job invites 25% more nodes than the
-// minimum cohort.
+// completeCohort sets the defaults of minimum_cohort and over_selection_percent for a masked job.
+// The minimum cohort defaults to the smallest number of nodes whose sum may be unmasked. If the
+// goal is close to the minimum cohort, even one node that declines could make an attempt fail. The
+// job then invites 25% more nodes than the minimum cohort.
 func (d *Description) completeCohort(b Basis) {
 	m := mechanism.MasksOf(d.Privacy)
 	if !m.On {

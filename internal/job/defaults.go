@@ -14,9 +14,10 @@ import (
 
 // settingsFor completes the settings of a job that leaves architecture, local and strategy unset.
 // It keeps everything that the job does set, such as privacy, quantiles or a robust rule, and
-// chooses compatible values for the rest. The result may require the newest protocol version. Any
-// architecture in s was inherited from the release that the job starts from, and only affects the
-// choice of optimiser.
+// chooses compatible values for the rest. The result may require the newest protocol version.
+//
+// If s already has an architecture, the job inherited it from the release that it starts from. That
+// architecture is used only to choose the optimiser.
 func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
 	switch {
@@ -28,13 +29,17 @@ func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 		chosen.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == schemas.ID):
 		s.Architecture = chosen
 		s = WithOptimiser(s)
-	case private: // DP-SGD derives the learning rate from its noise level
+	// A private job needs no default learning rate here, because DP-SGD derives one from its noise
+	// level.
+	case private:
 		s.Architecture = model.Architecture{Name: model.WideDeepName}
 	default:
 		s = settingsForTable(schema, s)
 	}
 	if private && schema.LabelColumn().Kind == schemas.Boolean && schema.Image == nil {
-		s.Init = cmp.Or(s.Init, model.InitBaseRate) // the base rate comes from the noised statistics
+		// Initialise the model to predict the label's base rate. This is safe in a private job,
+		// because the rate is taken from column statistics that already include noise.
+		s.Init = cmp.Or(s.Init, model.InitBaseRate)
 	}
 	return s
 }
@@ -53,29 +58,33 @@ func architectureFor(schema *schemas.Schema, p fedavg.Privacy) model.Architectur
 
 func isImage(c schemas.Column) bool { return c.Kind == schemas.Image }
 
-// WithOptimiser fills in the architecture's default optimiser. If the job's privacy mechanism does
-// not allow local training steps, it chooses a server optimiser instead.
+// WithOptimiser fills in the architecture's default optimiser for training on the nodes. Some
+// differential privacy mechanisms do not let nodes take training steps. For those, it chooses an
+// optimiser that the coordinator applies to the aggregated gradient instead.
 func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 	switch {
 	case mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		s.Local = s.Local.WithDefaultsFor(s.Architecture, s.Strategy.Name)
-	// no architecture has been chosen yet
+	// Change nothing if the architecture is not known yet, or if the job sets its own strategy or
+	// learning rate.
 	case reflect.DeepEqual(s.Architecture, model.Architecture{}),
 		!reflect.ValueOf(s.Strategy).IsZero(), s.Local.LearningRate != 0:
 	case needsAdam(s.Architecture):
 		s.Strategy.Name = "fedadam"
 	default:
-		// Adagrad divides each step by the magnitude of all past gradients, including their noise.
-		// This has two benefits. Noise alone moves a parameter by only about server_rate,
-		// regardless of epsilon, rows and rounds. And steps become smaller after an overshoot.
-		// Where gradients and noise are small, Tau limits the effective learning rate to 8.
+		// Use Adagrad on the coordinator. It divides each step by the magnitude of all past
+		// gradients, including their differential privacy noise. This has two benefits. First, the
+		// noise alone moves a parameter by only about ServerRate, whatever the epsilon and the
+		// numbers of rows and rounds. Second, steps become smaller after an overshoot. If gradients
+		// and noise are both small, Tau limits the effective learning rate to ServerRate/Tau = 8.
 		s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: .2, Tau: .025}
 	}
 	return s
 }
 
-// needsAdam reports whether an architecture has an embedding bag that plain SGD would train too
-// slowly.
+// needsAdam reports whether an architecture should be trained with Adam because it averages many
+// embeddings (an embedding bag). Each embedding then gets so small a share of the gradient that
+// plain SGD would train it too slowly.
 func needsAdam(a model.Architecture) bool {
 	kind, _ := a.UsualOptimiser()
 	return kind != "" || slices.ContainsFunc(a.Layers,
@@ -87,27 +96,34 @@ func needsAdam(a model.Architecture) bool {
 func settingsForTable(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
-	// Use piecewise inputs, unless they would produce too many features.
+	// Encode numeric columns as piecewise linear features, unless that would produce too many
+	// features.
 	if _, err := schema.WithInputs(schemas.InputsPiecewise); err == nil {
 		s.Inputs = cmp.Or(s.Inputs, schemas.InputsPiecewise)
 	}
-	// Gradient clipping bounds every step, even with many columns or a heavy-tailed label. Server
-	// momentum compensates for the few steps that small nodes take per round.
+	// Gradient clipping (Clip) keeps every step small, even with many columns or a heavy-tailed
+	// label. Nodes with few rows take only a few steps per round, so the coordinator applies
+	// momentum to speed up training.
 	s.Local = fedavg.LocalSettings{Epochs: 1, Batch: 32, LearningRate: .1, Clip: 1}
 	s.Strategy = fedavg.StrategySettings{Name: "fedavgm", Momentum: .7}
 	if len(schema.Tables()) == 0 {
 		return s
 	}
 	if mechanism.MasksOf(s.Privacy).Part().Has(capability.OwnLengths) && !HasCodec(&s) {
-		s.Compression.Sparse = true // a node updates only the embeddings of its own ids and words
+		// Send updates in a sparse format, because a node changes only the embeddings of the ids
+		// and words in its own rows.
+		s.Compression.Sparse = true
 	}
 	if _, plain := schema.IDColumn(); plain < 0 && len(schema.Tables()) == 1 {
-		// a single text or id column needs no hidden layers for interactions
+		// The only feature is a single text or id column, so the model needs no hidden layers to
+		// learn interactions between columns.
 		s.Architecture.Hidden = []int{}
 	}
 	if schema.Classes() > 2 && slices.ContainsFunc(schema.Columns, isBag) {
-		// A node has few rows per class, so take more steps. Text embeddings are multiplied by a
-		// gain factor, which increases the gradient norm, so also clip less.
+		// This is multi-class classification of texts or sequences. A node has few rows per class,
+		// so it takes more steps: two epochs, with smaller batches. The clipping threshold is also
+		// higher, because the model scales up its text embeddings, which increases the gradient
+		// norm.
 		s.Local.Epochs, s.Local.Batch, s.Local.Clip = 2, 16, 10
 	}
 	return s

@@ -10,19 +10,21 @@ import (
 	"choir.example/model"
 )
 
-// A pretrained encoder produces a vector of several hundred small numbers, on which a single layer
-// does as well as a deeper network. docs/reference/defaults.md explains the main settings.
+// This file holds the defaults for schemas in which a pretrained encoder converts a column to a
+// vector of several hundred small numbers. On such inputs, a single layer does as well as a deeper
+// network. docs/reference/defaults.md explains the main settings.
 
 const (
-	// privateEncoderRounds is the default number of rounds of a private job with an encoder.
+	// privateEncoderRounds is the default number of rounds for a private job whose inputs come from
+	// a pretrained encoder.
 	privateEncoderRounds = 40
-	// manyClasses is the number of classes above which each class is assumed to have few rows, and
-	// the defaults are tuned for accuracy.
+	// manyClasses is a threshold on the label's number of classes. Above it, each class is assumed
+	// to have few rows, and a private job gets different defaults that are tuned for accuracy.
 	manyClasses = 10
 )
 
-// readsVectors reports whether a schema's model reads encoder vectors and so uses the defaults in
-// this file.
+// readsVectors reports whether the schema has a column that a pretrained encoder converts to a
+// vector. It is false for image models and recommenders, which have their own defaults.
 func readsVectors(s *schemas.Schema) bool {
 	return s.Image == nil && s.LabelColumn().Kind != schemas.ID &&
 		slices.ContainsFunc(s.Columns, isEncoded)
@@ -30,15 +32,16 @@ func readsVectors(s *schemas.Schema) bool {
 
 func isEncoded(c schemas.Column) bool { return c.Encoder != "" }
 
-// readsOnlyVectors reports whether all feature columns of the schema have an encoder.
+// readsOnlyVectors reports whether every feature column of the schema is converted to a vector by a
+// pretrained encoder.
 func readsOnlyVectors(s *schemas.Schema) bool {
 	return !slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
 		return c.Name != s.Label && c.Feature() && !isEncoded(c)
 	})
 }
 
-// settingsForVectors chooses the default settings for a schema with an encoded column, in a job
-// without differential privacy.
+// settingsForVectors chooses the default settings for a job without differential privacy whose
+// schema uses a pretrained encoder.
 func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s = settingsForTable(schema, s)
 	alone := readsOnlyVectors(schema)
@@ -46,7 +49,8 @@ func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 		s.Architecture.Hidden = []int{}
 	}
 	switch {
-	// Keep the small learning rate: the curvature of the squared error rules out larger steps.
+	// For a numeric label, keep the small learning rate that settingsForTable chose. Larger steps
+	// would overshoot with a squared error loss.
 	case schema.LabelColumn().Kind == schemas.Numeric:
 	case alone:
 		s.Local.LearningRate, s.Strategy.Momentum = .5, .9
@@ -56,10 +60,11 @@ func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 	return s
 }
 
-// settingsForPrivateVectors chooses the default settings for a schema with an encoded column, in a
-// job with differential privacy. Each node sends one noised gradient per round, and the server
-// applies the step. Local steps would diverge between nodes that have different classes. Adagrad
-// bounds how far noise moves a weight, regardless of epsilon and the number of rows.
+// settingsForPrivateVectors chooses the default settings for a private job whose schema uses a
+// pretrained encoder. Each node sends one noised gradient per round, and the coordinator takes the
+// training step. If the nodes took several steps themselves, nodes with different classes would
+// drift apart. The coordinator uses Adagrad, which bounds how far noise moves a weight, regardless
+// of epsilon and the number of rows.
 func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
@@ -70,7 +75,9 @@ func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg
 	} else if schema.Classes() > manyClasses {
 		s.Strategy.ServerRate, p.Clipping = .3, cmp.Or(p.Clipping, mechanism.PlainClipping)
 	}
-	if !mechanism.SharesNoise(*p) { // shared noise already implies one gradient per round
+	// Make each node compute one gradient per round. A job in which the nodes add the noise jointly
+	// always works that way, so it needs no such defaults.
+	if !mechanism.SharesNoise(*p) {
 		p.Steps, p.SampleRate = cmp.Or(p.Steps, 1), cmp.Or(p.SampleRate, .5)
 		s.Local.LearningRate = 1 / cmp.Or(p.Clip, 1)
 	}

@@ -2,10 +2,10 @@ package job
 
 import "reflect"
 
-// simulate.Experiment is public and programs set its fields by name, so it cannot embed a
-// Description. Instead, values are copied between the fields of the two types that have the same
-// YAML key. The functions in this file take a *simulate.Experiment as any, because package simulate
-// imports this package.
+// Experiments share many keys with jobs, but simulate.Experiment cannot embed a Description,
+// because it is a public type whose fields programs set by name. Instead, this file copies values
+// between the fields of the two types that have the same YAML key. The experiment arguments are of
+// type *simulate.Experiment. They are declared as any to avoid an import cycle.
 
 // FromExperiment returns a job description with the keys that an experiment has in common with
 // jobs. Keys that the experiment omits get the job defaults. The caller must have checked that the
@@ -23,9 +23,10 @@ func (d Description) ToExperiment(experiment any) {
 	copyKeys(reflect.ValueOf(experiment).Elem(), reflect.ValueOf(d), reflect.ValueOf(Defaults()))
 }
 
-// copyKeys copies the keys that two structs have in common. It skips a key if its value is the same
-// as in the third struct (unset). A key's source and destination fields may have different integer
-// types. They may also have different struct types, which are then copied key by key.
+// copyKeys copies values between the fields of two structs that have the same YAML key. The unset
+// argument has the same type as from and holds default values. A field that equals its default is
+// not copied. The source and destination fields may have different integer types. They may also
+// have different struct types, which are then copied key by key.
 func copyKeys(to, from, unset reflect.Value) {
 	targets := fieldsByKey(to.Type())
 	for key, index := range fieldsByKey(from.Type()) {

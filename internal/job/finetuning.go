@@ -12,13 +12,15 @@ import (
 	"choir.example/model"
 )
 
-// An imported network is already trained, and no longer has the batch norm layers that made large
-// steps safe. It is therefore fine-tuned with Adam, whose step size does not grow with the
-// gradients, at typical fine-tuning learning rates.
+// These are the learning rates for fine-tuning a network that was imported from another framework.
+// Large steps are unsafe, because the network is already trained and no longer has its batch norm
+// layers. It is therefore fine-tuned with Adam, whose step size does not grow with the gradients,
+// at typical fine-tuning rates.
 const (
 	tabularLearningRate = 1e-3
-	// smallLearningRate is for images and for noised gradients, because Adam follows noise as
-	// quickly as it follows true gradients.
+	// smallLearningRate is used for image models and for private jobs. A private job needs a small
+	// rate because its gradients contain noise, and Adam takes equally large steps for noise and
+	// for true gradients.
 	smallLearningRate = 1e-4
 )
 
@@ -42,7 +44,8 @@ func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 	}
 	l := &s.Local
 	switch kind := l.Optimiser.Kind; {
-	// Nodes take no local steps under this protection, so set the server's learning rate instead.
+	// With this differential privacy mechanism, nodes only compute gradients and the coordinator
+	// takes the training steps. Set the coordinator's learning rate instead of the nodes'.
 	case !mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		if reflect.ValueOf(s.Strategy).IsZero() {
 			s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: 10 * rate, Tau: .025}
@@ -52,7 +55,9 @@ func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 	case l.Optimiser == model.Optimiser{} && !slices.Contains(sgdOnlyStrategies, s.Strategy.Name):
 		l.Optimiser.Kind, l.LearningRate = "adam", rate
 	default:
-		l.LearningRate, l.Clip = 30*rate, cmp.Or(l.Clip, 1) // plain SGD needs gradient clipping
+		// Plain SGD takes larger steps when gradients are large, so it also needs gradient
+		// clipping.
+		l.LearningRate, l.Clip = 30*rate, cmp.Or(l.Clip, 1)
 	}
 	return s
 }

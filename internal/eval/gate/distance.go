@@ -10,9 +10,9 @@ import (
 	"choir.example/model/task"
 )
 
-// HasDistance reports whether a Distance can be computed for the models of schema s, which may be
-// nil. It is false for recommenders, whose output is a ranking of a few items among thousands.
-// Their metric already measures that ranking, so no distance is needed.
+// HasDistance reports whether the quality gate compares a variant's predictions with the full
+// model's (see Distance) for models with schema s. s may be nil. The result is false for
+// recommenders. Their output is a ranking of items, which their metric already measures.
 func HasDistance(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
 
 const (
@@ -22,14 +22,17 @@ const (
 	maxMagnitude = 64
 )
 
-// Recorder wraps a predictor and stores its first predictions: class probabilities, or numeric
-// values with the bounds of their prediction intervals. It stores nothing for a recommender. It is
-// not safe for concurrent use.
+// Recorder wraps a predictor and stores its predictions, up to a size limit, so that two models can
+// be compared with DistanceBetween. It stores class probabilities, or numeric values with the
+// bounds of their prediction intervals. It stores nothing for a recommender. It is not safe for
+// concurrent use.
 type Recorder struct {
 	task.Predictor
-	width       int
-	rowsLeft    int                 // number of rows that can still be stored
-	numeric     *schemas.Statistics // nil unless the label is a number
+	width    int
+	rowsLeft int // number of rows that can still be stored
+	// numeric holds the statistics that convert outputs to label values. It is nil unless the label
+	// is a number.
+	numeric     *schemas.Statistics
 	predictions []float32
 }
 
@@ -63,8 +66,8 @@ func (l *Recorder) Predict(x, outputs []float32) {
 	}
 }
 
-// toValues converts raw outputs in place to the values that nodes serve, expressed in standard
-// deviations from the label's mean.
+// toValues converts a regression model's raw outputs in place to predicted label values. Each value
+// is expressed as a number of standard deviations from the label's mean.
 func toValues(outputs []float32, stats *schemas.Statistics) {
 	mean, deviation := eval.LabelScale(stats)
 	deviation = max(deviation, math.SmallestNonzeroFloat32)
@@ -102,7 +105,8 @@ func DistanceBetween(full, variant *Recorder) Distance {
 			b = float64(variant.predictions[i])
 		}
 		d.sums[i%full.width] += a
-		// the conversion prevents a fused multiply-add, which rounds differently
+		// The float64 conversion stops the compiler from using a fused multiply-add, which would
+		// round differently on some processors.
 		d.squares += float64(a * a)
 		d.squaredErrors += float64((a - b) * (a - b))
 	}
@@ -113,9 +117,10 @@ func DistanceBetween(full, variant *Recorder) Distance {
 // the full model's predictions are constant.
 const minVariance = 1e-10
 
-// Unexplained returns 1 − R², capped at 1. This is the mean squared difference between the two
-// models' predictions, divided by the variance of the full model's predictions. A variant that
-// predicts a constant scores 1, however rare the label is.
+// Unexplained measures how far the variant's predictions are from the full model's, as 1 − R²,
+// capped at 1. This is the mean squared difference between the two models' predictions, divided by
+// the variance of the full model's predictions. A variant that always predicts the same value
+// therefore scores 1, the worst result, even if the label is rare.
 func (d Distance) Unexplained() float64 {
 	if d.squaredErrors == 0 {
 		return 0
@@ -130,8 +135,9 @@ func (d Distance) Unexplained() float64 {
 // minRows is the minimum number of rows for a meaningful estimate of the predictions' variance.
 const minRows = 10
 
-// Millionths returns Unexplained in millionths, the form that Violation accepts. The result is at
-// least 1, except that 0 means there are too few rows.
+// Millionths returns the result of Unexplained in millionths, as Violation expects it. A result of
+// 0 means that there are too few rows to measure the distance, so a measured distance is always at
+// least 1.
 func (d Distance) Millionths() uint32 {
 	if d.rows < minRows {
 		return 0

@@ -24,27 +24,31 @@ import (
 )
 
 const (
-	million = 1_000_000 // gates and distances are in millionths
+	// Gate limits and distances between predictions are stored as integers, in millionths.
+	million = 1_000_000
 
 	lossFactor = 5
-	// A variant's distance from the full model (see Distance) may be at most its gate times one of
-	// these factors. int8 and pruned variants are approximate copies of the full model. A student
-	// is trained separately, so its errors add to those of the full model and it gets a wider
-	// limit.
+	// The quality gate limits how far a variant's predictions may be from the full model's (see
+	// Distance). The limit is the variant's gate value times one of these factors. copyFactor is
+	// for int8 and pruned variants, which are approximate copies of the full model. studentFactor
+	// is larger, because a student is trained separately and makes errors of its own.
 	copyFactor, studentFactor = 5, 10
 
-	// minReferenceLoss is the smallest cross entropy that a relative increase is measured against,
-	// in millionths of a nat. A floor is needed because a loss of almost 0 can double without any
-	// noticeable change in the predictions.
+	// The quality gate limits a variant's increase in cross entropy to a fraction of the full
+	// model's loss. If that loss is below minReferenceLoss (in millionths of a nat), the fraction
+	// is taken of minReferenceLoss instead. The reason is that a loss of almost 0 can double
+	// without any noticeable change in the predictions.
 	minReferenceLoss = 50_000
-	// lossAllowance is an additional tolerance for the total loss over all rows, in nats. It keeps
-	// a good variant from failing by chance. Even a variant that predicts the true probabilities
-	// can have a total loss 3 nats above another model's, but with a probability of at most e^-3 (5
-	// %), for any number of rows. This follows from Markov's inequality for the likelihood ratio.
+	// lossAllowance is an additional tolerance for a variant's total loss over all rows, in nats.
+	// It keeps a good variant from failing the quality gate by chance. Suppose that a variant
+	// predicts the true probabilities. The chance that its total loss is 3 nats above another
+	// model's is then at most e^-3, or 5%, for any number of rows. This follows from Markov's
+	// inequality for the likelihood ratio.
 	lossAllowance = 3
 )
 
-// AgreementKey and AgreementTitle identify the agreement metric, which is 1 minus the distance.
+// AgreementKey and AgreementTitle identify the agreement metric, which measures how closely a
+// variant's predictions match the full model's. It is 1 minus Distance.Unexplained.
 const (
 	AgreementKey   = "agreement"
 	AgreementTitle = "agreement with float32"
@@ -87,8 +91,8 @@ func Violation(
 		fullLoss.FloatString(4), limit.FloatString(4))
 }
 
-// hasCrossEntropy reports whether the task has a cross entropy to check. It is false for a numeric
-// label, whose metric already measures its loss.
+// hasCrossEntropy reports whether the quality gate should check the cross entropy for this task. It
+// is false for a numeric label, because the task's metric already measures the loss.
 func hasCrossEntropy(labelTask task.Task) bool {
 	metrics := labelTask.Figures()
 	return metrics[len(metrics)-1].Key == "loss"
@@ -107,6 +111,7 @@ func decimal(millionths int64) string {
 // ValidDistance reports whether distance, in millionths, is within the valid range.
 func ValidDistance(distance uint32) bool { return distance <= million }
 
-// Agreement returns 1 minus the distance, in millionths. distance must not be 0, which means
-// unknown.
+// Agreement converts the distance between a variant's and the full model's predictions to the
+// agreement metric, 1 minus the distance. Both are in millionths. distance must not be 0, because 0
+// means that it was not measured.
 func Agreement(distance uint32) int64 { return million - int64(distance) }

@@ -8,35 +8,39 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// A node sends its Distance sums as integers in the scalars field of its update. They follow the
-// node's review (see package review) and are split into digits like the review's numbers. Distances
-// are therefore masked together with the review, and are sent only in rounds that have a review. A
-// node with an older version of choir sends no scalars, which counts as zero rows and zero error.
-// docs/internals/wire.md describes the format.
+// A node sends the sums in a Distance as integers, in the scalars field of its update. That field
+// starts with the node's review (its loss statistics; see package review). The distances follow,
+// split into digits in the same way. They are therefore masked together with the review, and are
+// sent only in rounds that have a review. A node with an older version of choir sends no scalars,
+// which is treated as zero rows and zero error. docs/internals/wire.md describes the format.
 
 const (
-	digits       = 4
-	base         = review.MaxDigit + 1
-	fractionBits = 50 // fractional bits; the largest sum also needs 34 integer bits
+	digits = 4
+	base   = review.MaxDigit + 1
+	// fractionBits is the number of bits after the binary point in an encoded sum. The largest sum
+	// needs another 34 bits before the point.
+	fractionBits = 50
 )
 
-// Layout describes how the distances of an evaluation round are arranged in an update's scalars. It
-// relies on the order of the round's candidates (the models to evaluate): each full model is
-// followed by its other variants. The zero value describes a round without distances.
+// Layout describes how the Distance sums of an evaluation round are arranged in the list of
+// integers (scalars) that a node sends. It assumes that the round lists the models to evaluate (its
+// candidates) in a fixed order, in which each full model is followed by its other variants. The
+// zero value describes a round that measures no distances.
 type Layout struct {
 	Models   int // number of full models
 	Variants int // variants per full model, including the full model; at least 2
 	Outputs  int
 }
 
-// Candidates returns the number of candidates that the distances cover. They come first in the
-// round's list of candidates.
+// Candidates returns the number of full models and variants whose predictions are compared. They
+// come first in the list of models that the round evaluates.
 func (l Layout) Candidates() int { return l.Models * l.Variants }
 
-// scalarsPerModel returns the number of scalars for one full model and its variants.
+// scalarsPerModel returns the number of integers that encode the distances between one full model
+// and its variants.
 func (l Layout) scalarsPerModel() int { return 2 + digits*(l.Outputs+l.Variants) }
 
-// Len returns the number of scalars.
+// Len returns the number of integers that encode all distances in a node's update.
 func (l Layout) Len() int { return l.Models * l.scalarsPerModel() }
 
 // Scalars encodes the distances between one full model and each of its variants, for a node to
@@ -53,8 +57,8 @@ func Scalars(variants []Distance) []int64 {
 	return all
 }
 
-// appendNumber appends the fixed-point digits of x, least significant first. Every digit has the
-// sign of x.
+// appendNumber converts x to fixed point, splits it into digits that are small enough to send in an
+// update, and appends them, least significant first. Every digit has the sign of x.
 func appendNumber(to []int64, x float64) []int64 {
 	x = math.Round(math.Ldexp(x, fractionBits))
 	for range digits {
@@ -64,7 +68,8 @@ func appendNumber(to []int64, x float64) []int64 {
 	return to
 }
 
-// readNumber decodes the i-th number from the scalars of one full model.
+// readNumber decodes the i-th number that appendNumber encoded. scalars must start at the section
+// that belongs to one full model and its variants.
 func readNumber(scalars []int64, i int) (x float64) {
 	for k := digits - 1; k >= 0; k-- {
 		x = x*base + float64(scalars[2+i*digits+k])
@@ -82,7 +87,9 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 	}
 	for i, digit := range scalars {
 		at, lowest := i%l.scalarsPerModel(), int64(0)
-		if at >= 2+digits && at < 2+digits*(1+l.Outputs) { // sums of predictions can be negative
+		// These positions hold sums of predictions, which can be negative, unlike the counts and
+		// squares at the other positions.
+		if at >= 2+digits && at < 2+digits*(1+l.Outputs) {
 			lowest = -nodes * review.MaxDigit
 		}
 		if digit < lowest || digit > nodes*review.MaxDigit {
@@ -97,10 +104,10 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 	return nil
 }
 
-// Read decodes each candidate's distance from the sum of the nodes' scalars, which must have passed
-// Check. The distances are in millionths, as returned by Distance.Millionths. The distance is 0 for
-// full models. It is also 0 if fewer than minNodes nodes contributed rows, because such a sum could
-// reveal individual nodes' values.
+// Read decodes the sum of the integers that the nodes sent, which must have passed Check. For each
+// evaluated model, it returns the distance from the full model's predictions, in millionths (see
+// Distance.Millionths). The distance is 0 for the full models themselves. It is also 0 if fewer
+// than minNodes nodes contributed rows, because such a sum could reveal individual nodes' values.
 func (l Layout) Read(scalars []int64, minNodes int64) []uint32 {
 	all := make([]uint32, l.Candidates())
 	for m := range l.Models {

@@ -20,8 +20,9 @@ type NodeReport struct {
 
 // Assessment summarises a model's live metric across all nodes.
 type Assessment struct {
-	Curve []*choirv1.LivePoint // one point per day, oldest first
-	// metric over the latest three days; nil if there are no recent points
+	Curve []*choirv1.LivePoint // the metric's value on each day, oldest first
+	// Live is the value of the metric over the latest three days that have data. It is nil if no
+	// node has reported a value recently.
 	Live         *choirv1.Figure
 	Rows         uint64 // number of rows that Live is based on
 	Nodes        uint32
@@ -31,21 +32,23 @@ type Assessment struct {
 // Degradation is a drop in model quality that raises an alert.
 type Degradation struct {
 	Nodes []string // affected nodes, sorted; never empty
-	Fleet bool     // true if detected across all reporting nodes, not just individual ones
-	Text  string   // such as "AUC has fallen from 0.810 to 0.550"
+	// Fleet is true if the drop was detected in the combined results of all reporting nodes, and
+	// false if it was detected only on individual nodes.
+	Fleet bool
+	Text  string // Text describes the drop, such as "AUC has fallen from 0.810 to 0.550".
 }
 
 const (
 	curveDays = 90
-	// RecentDays is the number of days for which a node's latest point counts as current. It is
-	// long enough to cover weekly imports.
+	// RecentDays is the number of days for which a node's latest reported metric is considered
+	// current. It is long enough for nodes that import new rows only once a week.
 	RecentDays = 9
 	liveDays   = 3
 )
 
-// Assess combines the nodes' daily values (points) of a metric and detects degradations. The
-// hasValue argument is true if the metric argument also carries the value that was measured at
-// release.
+// Assess combines the daily values of a live metric that the nodes have reported, and detects drops
+// in model quality. The metric argument identifies the metric. If hasValue is true, that argument
+// also holds the value measured at release, and the live values are compared with it as well.
 func Assess(
 	metric *choirv1.Figure, hasValue bool, today uint32, nodes []NodeReport,
 ) (a Assessment) {
@@ -87,11 +90,13 @@ func Assess(
 	return a
 }
 
-// series holds one node's daily points, oldest first.
+// series holds the daily values of a metric that one node has reported, oldest first.
 type series struct {
-	node      string
-	points    []point
-	baselines [len(spans)]float64 // per window size in spans, the median badness before that window
+	node   string
+	points []point
+	// baselines[i] is the node's usual level of the metric: the median of its daily values,
+	// excluding the latest spans[i] values. It is on a scale where higher is worse.
+	baselines [len(spans)]float64
 }
 
 type point struct {
@@ -104,8 +109,9 @@ func (s series) last() point { return s.points[len(s.points)-1] }
 
 func (s series) newest(n int) []point { return s.points[max(len(s.points)-n, 0):] }
 
-// newSeries builds a series from a node's report. It skips points for a different metric, and
-// points dated after tomorrow, which come from a clock that is ahead.
+// newSeries builds a series from a node's report. The series is empty if the report is about a
+// different metric. Values dated later than tomorrow are skipped, because the node's clock must be
+// wrong.
 func newSeries(n NodeReport, key string, today uint32) series {
 	m := n.Condition
 	if m.GetMetric() != key {
@@ -128,7 +134,8 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 		Score
 		nodes uint32
 	}
-	var byDay [curveDays + 2]sum // index 0 is tomorrow, 1 is today, and so on
+	// byDay is indexed backwards in time: 0 is tomorrow, 1 is today, 2 is yesterday, and so on.
+	var byDay [curveDays + 2]sum
 	for _, s := range all {
 		for _, f := range s.points {
 			if ago := today + 1 - f.day; ago < uint32(len(byDay)) {
@@ -145,10 +152,13 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	return points
 }
 
-// belowReleaseMetric reports a degradation if the latest points of most nodes are much worse than
-// the release's validation metric. This also detects a model that never performed well. The
-// tolerance is wide because the two values are not quite comparable. The validation AUC pools all
-// nodes and is inflated by their different base rates, whereas a node's own AUC is not.
+// belowReleaseMetric reports a degradation if the latest live metrics of most nodes are much worse
+// than the validation metric measured at release. Unlike a comparison with earlier days, this also
+// detects a model that has never performed well on new rows.
+//
+// The tolerance is wide, because the two values are not quite comparable. For example, the
+// validation AUC is computed over all nodes together, and differences between the nodes' base rates
+// inflate it. A single node's AUC does not have that advantage.
 func belowReleaseMetric(
 	metric *choirv1.Figure, recent []series, live float64,
 ) (_ Degradation, found bool) {
@@ -160,7 +170,9 @@ func belowReleaseMetric(
 	case key == "auc":
 		limit = .5 + (atRelease-.5)/3
 	}
-	minPoints := 1 // one outlier can distort an error metric, but not a proportion
+	// One daily value is enough evidence for a bounded metric such as accuracy. RMSE needs three,
+	// because a single outlier can distort it.
+	minPoints := 1
 	if isErrorMetric(key) {
 		minPoints = 3
 	}
@@ -183,7 +195,8 @@ func belowReleaseMetric(
 		median-expected < max(minDegradation(key, expected), noise) {
 		return Degradation{}, false
 	}
-	// If a few large nodes keep the overall value within the limit, report the median node instead.
+	// Most nodes have degraded, but a few large nodes can keep the combined metric within the
+	// limit. In that case the alert quotes the median node's value, which shows the problem.
 	if badness(key, live) <= badness(key, limit) {
 		live = valueOf(key, eval.Quantile(last, .5))
 	}
@@ -194,8 +207,8 @@ func belowReleaseMetric(
 	return Degradation{Nodes: nodes, Fleet: true, Text: text}, true
 }
 
-// detectDegradations tests the fleet as a whole. If the fleet has not degraded, it tests each node
-// individually.
+// detectDegradations first tests whether the metric has worsened across all nodes together. If it
+// has not, each node is tested individually.
 func detectDegradations(metric *choirv1.Figure, recent []series, live float64) []Degradation {
 	text := func(before, now float64) string {
 		verb := "fallen"
@@ -210,8 +223,9 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 		t := newSpanTest(metric.Key, recent, i)
 		if c, found := t.testFleet(); found {
 			now := valueOf(metric.Key, c.baseline+c.last)
-			// If the live metric shown next to the alert is even worse, quote it, so that the two
-			// agree.
+			// The alert is displayed next to the current live metric. If that metric is worse than
+			// the value that the test found, quote it in the alert, so that users see the same
+			// number in both places.
 			if badness(metric.Key, live) > c.baseline+c.last {
 				now = live
 			}

@@ -8,34 +8,45 @@ import (
 )
 
 // A node reports one value of the metric per day, called a point. Nodes differ from each other, so
-// each is compared with its own baseline: the median of its earlier points. A degradation must be
-// both large enough to notice and statistically significant. Noise is estimated as the sampling
-// error or the observed scatter of the earlier points, whichever is larger. The scatter exceeds the
-// sampling error if labels are long-tailed or depend on the day of the week.
+// each node's latest points are compared with the median of its own earlier points. This file calls
+// that median the node's baseline.
+//
+// A degradation must be both large enough to notice and statistically significant. The significance
+// test estimates the noise as the sampling error or the observed scatter of the earlier points,
+// whichever is larger. The scatter is larger if labels are long-tailed or depend on the day of the
+// week.
 
 const (
-	// fleetZScore and nodeZScore are the significance thresholds for a degradation, in standard
-	// errors. Every node is tested every day, so the threshold for a single node is higher.
+	// fleetZScore and nodeZScore are the significance thresholds for a drop in a live metric, in
+	// standard errors. fleetZScore applies to all nodes together, and nodeZScore to a single node.
+	// The latter is higher, because testing every node every day gives many chances for a false
+	// alarm.
 	fleetZScore = 4.5
 	nodeZScore  = 5.5
-	// maxZScore caps the contribution of one point, so that a single outlier cannot raise an alert.
+	// maxZScore caps the z-score of each daily value in the significance test, so that a single
+	// outlier cannot raise an alert.
 	maxZScore = 4
-	// incidentFactor identifies points from past degradations: those that are worse than the
-	// baseline by more than incidentFactor times minDegradation. These points are left out of the
-	// noise estimate. Otherwise they would inflate it and hide the next degradation.
+	// incidentFactor is used to exclude past degradations when the noise of a metric is estimated.
+	// A daily value is excluded if it is worse than the node's median by more than incidentFactor
+	// times the smallest change that raises an alert. Such values would inflate the estimate and
+	// hide the next degradation.
 	incidentFactor = 4
-	// minBaselinePoints is the minimum number of earlier points for a baseline.
+	// minBaselinePoints is the number of earlier daily values that a node must have before its
+	// latest values are compared with them.
 	minBaselinePoints = 3
 )
 
-// spans lists the window sizes to test. A window size is the number of latest points that are
-// compared with the earlier ones. Long windows detect slow degradation. They also keep a lasting
-// degradation out of the baseline for several weeks, so that it is still reported.
+// spans lists the window sizes with which a metric is tested for degradation. For a window of size
+// n, a node's latest n daily values are compared with its earlier ones. Long windows detect slow
+// degradation. They also keep reporting a lasting degradation for several weeks, whereas a short
+// window would soon treat the bad values as normal.
 var spans = [...]int{1, 2, 3, 6, 12, 24, 40}
 
 func isErrorMetric(key string) bool { return key == "rmse" }
 
-// badness maps a metric to the scale on which it is tested, where higher is always worse.
+// badness converts a metric's value to a scale on which higher is always worse, so that the same
+// tests work for all metrics. It returns the logarithm of an RMSE, and the negative of any other
+// metric.
 func badness(key string, value float64) float64 {
 	if isErrorMetric(key) {
 		return math.Log(max(value, 1e-12))
@@ -50,9 +61,9 @@ func valueOf(key string, badness float64) float64 {
 	return max(-badness, 0)
 }
 
-// minDegradation returns the smallest worsening that raises an alert, on the scale of the badness
-// function. This is 25 % more error, 0.05 less AUC, or a relative drop of 10 % (but at least 0.02)
-// in a proportion such as accuracy.
+// minDegradation returns the smallest change in a metric that raises an alert, on the scale of the
+// badness function. An RMSE must rise by 25%, and an AUC must fall by 0.05. A proportion such as
+// accuracy must fall by a tenth of its value, and by at least 0.02.
 func minDegradation(key string, baseline float64) float64 {
 	switch {
 	case isErrorMetric(key):
@@ -63,8 +74,9 @@ func minDegradation(key string, baseline float64) float64 {
 	return max(-baseline/10, .02)
 }
 
-// unitStdErr returns the standard error of a point with weight 1, on the scale of the badness
-// function. For an AUC it is exact at 0.5 (Mann and Whitney 1947) and approximate elsewhere.
+// unitStdErr returns the standard error that a daily value of the metric would have if its
+// Score.Weight were 1. The result is on the scale of the badness function. For an AUC, the formula
+// is exact when the AUC is 0.5 (Mann and Whitney 1947) and approximate otherwise.
 func unitStdErr(key string, baseline float64) float64 {
 	if isErrorMetric(key) {
 		return math.Sqrt(.5)
@@ -76,17 +88,22 @@ func unitStdErr(key string, baseline float64) float64 {
 	return math.Sqrt(variance)
 }
 
-// robustStdDev estimates a standard deviation from absolute deviations. It uses a quantile that is
-// high enough to include day-of-week effects.
+// robustStdDev estimates a standard deviation from a quantile of the absolute deviations, so that
+// outliers have little effect. It uses the 93rd percentile, which is high enough to reflect a
+// deviation that recurs on one day of each week.
 func robustStdDev(sizes []float64) float64 { return eval.Quantile(sizes, .93) / 1.812 }
 
-// spanTest compares each node's latest points with its earlier points.
+// spanTest tests for a drop in a metric by comparing each node's latest daily values with its
+// earlier ones. The span field is the number of latest values.
 type spanTest struct {
-	key            string
-	nodes          []nodeSpan
-	overdispersion float64 // ratio of the observed scatter to the sampling error; at least 1
-	dailyStdDev    float64 // day-to-day standard deviation of the fleet as a whole
-	span           int
+	key   string
+	nodes []nodeSpan
+	// overdispersion is the factor by which the daily values vary more than sampling error alone
+	// would explain. It is at least 1.
+	overdispersion float64
+	// dailyStdDev is the day-to-day standard deviation of the metric for all nodes combined.
+	dailyStdDev float64
+	span        int
 }
 
 type nodeSpan struct {
@@ -95,11 +112,13 @@ type nodeSpan struct {
 	baseline, stdErr float64
 }
 
-// maxSampledNodes is the maximum number of nodes that are sampled to estimate the scatter.
+// maxSampledNodes limits how many nodes are used to estimate the normal day-to-day variation of a
+// metric.
 const maxSampledNodes = 256
 
-// baselineMedians returns, for each window size in spans, the median badness of the points before
-// that window.
+// baselineMedians returns the node's usual level of the metric for each window size in spans. For a
+// window of size n, this is the median of all daily values except the latest n, on a scale where
+// higher is worse.
 func (s series) baselineMedians() (all [len(spans)]float64) {
 	sorted := make([]float64, 0, MaxPoints)
 	for i, span := range slices.Backward(spans[:]) {
@@ -130,7 +149,9 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 		}
 	}
 	var values []float64
-	days := map[uint32][2]float64{} // per day, the weighted sum of deviations and the total weight
+	// For each day, days holds two sums over the nodes: their weighted deviations from their own
+	// medians, and their weights.
+	days := map[uint32][2]float64{}
 	for i := 0; i < len(t.nodes); i += len(t.nodes)/maxSampledNodes + 1 {
 		n := &t.nodes[i]
 		for _, f := range n.earlier {
@@ -151,14 +172,18 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 	return t
 }
 
-// change describes how the latest points differ from the baseline, on the scale of the badness
-// function (higher is worse).
+// change describes how the latest daily values of a metric differ from the median of the earlier
+// values (the baseline field). It uses the scale of the badness function, on which higher is worse.
 type change struct {
-	baseline   float64
-	mean, last float64 // mean deviation over the window, and deviation of the last point
+	baseline float64
+	// mean is the average deviation of the tested daily values from the baseline, and last is the
+	// deviation of the newest one.
+	mean, last float64
 
-	weight          float64
-	zSum, zVariance float64 // sum of standardised deviations, and its variance if nothing changed
+	weight float64
+	// zSum is the sum of the z-scores of the tested daily values. zVariance is the variance that
+	// this sum would have if the metric had not changed.
+	zSum, zVariance float64
 }
 
 func (t *spanTest) changeOf(n *nodeSpan) (c change) {
@@ -174,13 +199,15 @@ func (t *spanTest) changeOf(n *nodeSpan) (c change) {
 		earlier += f.Weight
 	}
 	c.baseline, c.mean = n.baseline, c.mean/c.weight
-	// The second term is the uncertainty of the baseline, which is a median of earlier points.
+	// Each tested daily value adds 1 to the variance of the summed z-scores. The second term
+	// accounts for the uncertainty of the median that the values are compared with.
 	c.zVariance = float64(len(n.newer)) + math.Pi/2*root*root/earlier
 	return c
 }
 
-// isDegradation reports whether a change is large and significant. It also requires the last point
-// to be bad, so that an alert clears once a new release has fixed the cause.
+// isDegradation reports whether a metric has worsened by a large and statistically significant
+// amount. The newest daily value must also still be bad, so that an alert clears once a new release
+// has fixed the cause.
 func (t *spanTest) isDegradation(c change, zScore float64) bool {
 	minRise := minDegradation(t.key, c.baseline)
 	return c.mean >= minRise && c.last >= max(minRise, c.mean*2/3) &&
@@ -203,9 +230,10 @@ func (t *spanTest) testFleet() (sum change, degraded bool) {
 	return sum, unusual && t.isDegradation(sum, fleetZScore)
 }
 
-// affected returns the sorted names of the nodes that account for a fleet-wide change. A node is
-// included if its last point has worsened by at least half as much as the fleet's. The result is
-// never empty, because the fleet's change is a weighted mean of the nodes' changes.
+// affected is called when a metric has worsened across all nodes together, and returns the sorted
+// names of the nodes responsible. A node is included if its newest daily value has worsened by at
+// least half of the overall change. The result is never empty, because the overall change is a
+// weighted mean of the nodes' changes.
 func (t *spanTest) affected(fleet change) (nodes []string) {
 	for i := range t.nodes {
 		if t.changeOf(&t.nodes[i]).last >= fleet.last/2 {
@@ -216,8 +244,9 @@ func (t *spanTest) affected(fleet change) (nodes []string) {
 	return nodes
 }
 
-// testNodes tests each node separately and adds those that have degraded to the map. It keeps
-// existing entries, which come from tests with shorter windows.
+// testNodes tests each node separately for a drop in the metric, and adds the affected nodes to the
+// degraded map. It skips nodes that are already in the map, which an earlier test over fewer days
+// has found.
 func (t *spanTest) testNodes(degraded map[string]change) {
 	for i := range t.nodes {
 		n := &t.nodes[i]

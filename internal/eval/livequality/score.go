@@ -1,6 +1,6 @@
 // Package livequality monitors a served model on rows that arrived after its release. Nodes
-// accumulate a Score and report it, rounded, as at most one point per day (AddPoint). Coordinators
-// combine the nodes' points and detect degradation (Assess).
+// accumulate a Score and report it as at most one rounded value per day, called a point (see
+// AddPoint). Coordinators combine the nodes' points and detect degradation (see Assess).
 //
 //	day := livequality.ScoreOf(labelTask, &evaluation)
 //	month = month.Plus(day)
@@ -14,17 +14,20 @@ import (
 	"choir.example/model/task"
 )
 
-// Score holds a task's primary metric on a set of rows. Unlike a model.Evaluation, it is small and
-// can be summed across releases that have different statistics. The zero value has no rows.
+// Score holds a task's primary metric on a set of rows. Unlike a model.Evaluation, it is small, and
+// scores from different releases can be added even if the releases use different column statistics.
+// The zero value has no rows.
 type Score struct {
-	Rows   int64   `json:"rows"`
-	Weight float64 `json:"weight"` // 0 if the metric is undefined
-	Sum    float64 `json:"sum"`    // weighted sum of the metric, or of its square for RMSE
+	Rows int64 `json:"rows"`
+	// Weight is this score's weight when scores are averaged. It is 0 if the metric is undefined
+	// for the rows.
+	Weight float64 `json:"weight"`
+	Sum    float64 `json:"sum"` // weighted sum of the metric, or of its square for RMSE
 }
 
-// ScoreOf converts an evaluation to a Score. An AUC is weighted by the number of positive-negative
-// pairs per row, as in the van Elteren (1960) test, so that a day with few positives has little
-// weight.
+// ScoreOf converts an evaluation to a Score. For an AUC, the score's weight is positives ×
+// negatives / rows, as in the van Elteren (1960) test. A day with few positive rows thus has little
+// effect when days are combined.
 func ScoreOf(t task.Task, e *model.Evaluation) Score {
 	values := task.Values(t, e)
 	if values == nil || values[0] == task.Unknown {

@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// minPublishedBandRows is the minimum number of rows in each age band (see Bands) of a
-	// published review. Smaller bands are merged. The minimum does not apply if only one band has
-	// rows.
+	// minPublishedBandRows is the minimum number of rows whose losses may be published as one sum.
+	// Losses are summed by row age (see Bands), and an age band with fewer rows is merged with
+	// others. The minimum does not apply if only one band has rows.
 	minPublishedBandRows = 10
 
-	// squareBits is the maximum number of bits in a model's sum of squared losses over all age
-	// bands. It ensures that adding Moments cannot overflow.
+	// squareBits is the maximum number of bits in a model's sum of squared losses over all rows.
+	// The limit ensures that adding eval.Moments values cannot overflow.
 	squareBits = 56
-	// minExponent and maxExponent bound Review.Exponent. At minExponent, Moments.Sum has the same
-	// precision as the sum that a node sends.
+	// minExponent and maxExponent are the limits of Review.Exponent, which sets the unit of the
+	// aggregated losses. At minExponent, the aggregated sums keep the full precision of the sums
+	// that the nodes sent.
 	minExponent, maxExponent = eval.GridBits - fractionBits, 32
 )
 
@@ -62,7 +63,9 @@ func toInt64s(numbers []big.Int) (all []int64) {
 	return all
 }
 
-// exponent returns the smallest Review.Exponent at which all totals fit into Moments.
+// exponent chooses Review.Exponent, which sets the unit of the aggregated losses. It returns the
+// smallest value, and thus the finest unit, at which all sums fit into the int64 fields of
+// eval.Moments.
 func (t *totals) exponent() int32 {
 	bits := 0
 	for i := range t.ages {
@@ -75,7 +78,8 @@ func (t *totals) exponent() int32 {
 	for i := range t.gains {
 		bits = max(bits, t.gains[i].squares.BitLen())
 	}
-	// excess is the number of bits by which the squares would exceed squareBits at exponent 0.
+	// excess is the number of bits by which the largest sum of squares would exceed its limit
+	// (squareBits) if the exponent were 0. Raising the exponent by 1 removes two bits.
 	excess := bits - (2*fractionBits - eval.GridBits) - squareBits
 	return int32(max((excess+1)>>1, minExponent))
 }

@@ -7,26 +7,32 @@ import (
 )
 
 const (
-	// minSegmentRows is the minimum number of validation rows on each side of a change point.
+	// minSegmentRows is the number of validation rows that are needed both before and after a
+	// sudden change in the loss for the change to be detected.
 	minSegmentRows = 25
-	// A change point is a step in the mean loss of at least minStepZScore standard errors and at
-	// least minRelativeStep of the mean. The second limit is needed because, with very many rows,
-	// even steps too small to be worth retraining are significant.
+	// A change point is a sudden change in the mean loss between older and newer rows. To be
+	// detected, the change must be at least minStepZScore standard errors, and at least the
+	// fraction minRelativeStep of the mean loss. The second limit is needed because, with very many
+	// rows, even a change that is too small to justify retraining is statistically significant.
 	minStepZScore, minRelativeStep = 3.5, .08
-	// If the loss rises by a factor of grossFactor or more, fewer rows and a lower z-score are
-	// enough. The usual z-score would be hard to reach, because such a rise also inflates the
-	// variance. The lower one is still safe: by chance, such a rise comes only from a single
-	// outlier, which scores about one standard error.
+	// If the mean loss on newer rows is at least grossFactor times that on older rows, the rise is
+	// detected under looser limits: grossSegmentRows newer rows and a z-score of grossZScore. Such
+	// a large rise also inflates the variance, so the usual z-score would be hard to reach. The
+	// lower z-score is still safe against false alarms. By chance, only a single outlier causes
+	// such a rise, and its z-score is about 1.
 	grossFactor, grossSegmentRows, grossZScore = 8, 10, 2.2
 )
 
-// lossChangePoint finds the most recent step (a sudden change) in a model's loss. It returns the
-// oldest age band that is newer than the step, or the oldest band of all if there is no step. It
-// uses binary segmentation: it splits the rows at the clearest step and then searches the newer
-// part again (Scott and Knott, "A cluster analysis method for grouping means in the analysis of
-// variance", 1974).
+// lossChangePoint finds the most recent sudden change in a model's loss. The argument holds the
+// loss for each age band (a group of rows of similar age), newest first. The result is the index of
+// the oldest band that is newer than the change. If there is no change, it is the index of the
+// oldest band of all.
 //
-// A drop in loss also counts as a step. For example, if product returns become rarer, an old
+// The method is binary segmentation: split the rows at the clearest change, and then search the
+// newer part again (Scott and Knott, "A cluster analysis method for grouping means in the analysis
+// of variance", 1974).
+//
+// A drop in loss is also treated as a change. For example, if product returns become rarer, an old
 // model's loss falls even though it overestimates their probability.
 func lossChangePoint(ages []eval.Moments) (band int) {
 	band = Bands - 1
@@ -39,8 +45,9 @@ func lossChangePoint(ages []eval.Moments) (band int) {
 	}
 }
 
-// bestSplit finds the clearest step in the loss, and returns the oldest age band that is newer than
-// the step. ok is false if there is no significant step.
+// bestSplit finds the row age at which the mean loss changes most clearly. The argument holds the
+// loss for each group of rows of similar age, newest first. The result is the index of the last
+// group on the newer side of the change. ok is false if there is no significant change.
 func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	var all, newer eval.Moments
 	for _, m := range ages {
@@ -54,7 +61,8 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 			continue
 		}
 		step := newer.Mean() - older.Mean()
-		// Compute the between-group sum of squares for this split.
+		// Among the significant splits into newer and older rows, choose the one that explains the
+		// most variance (the between-group sum of squares).
 		explained := step * step / (1/float64(newer.Count) + 1/float64(older.Count))
 		if explained > maxExplained {
 			maxExplained, band, ok = explained, i, true
@@ -73,8 +81,9 @@ func isSignificantStep(newer, older, all eval.Moments) bool {
 	if newer.Count < rows || older.Count < minSegmentRows {
 		return false
 	}
-	// Losses are skewed, so a small sample often underestimates both the mean and the variance. Use
-	// at least the variance of all rows.
+	// variance estimates the variance of a sample's mean loss. Losses are skewed, so a small sample
+	// often underestimates both their mean and their variance. The variance of all rows is
+	// therefore used as a lower bound for the sample's own.
 	variance := func(m eval.Moments) float64 {
 		return max(m.Variance(), all.Variance()) / float64(m.Count)
 	}

@@ -8,33 +8,39 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// ColumnCounts is the section of a node's review that counts data problems in the columns of a
-// job's schema.
+// ColumnCounts holds a node's counts of data problems in the columns of a job's schema. The node
+// sends them with its evaluation results, as part of its review.
 type ColumnCounts struct {
 	LeftOutRows, CheckedRows int64
-	PastRows                 int64 // rows that the statistics are based on; 0 if no rows were checked
-	Columns                  []ColumnCount
+	// PastRows is the number of rows from which the job's column statistics were computed. It is 0
+	// if the node checked no rows against those statistics.
+	PastRows int64
+	Columns  []ColumnCount
 }
 
-// ColumnCount holds one node's counts for a column; see Column for the fields. It contains no
-// values from the data.
+// ColumnCount holds one node's counts of data problems in one column. The fields are documented in
+// the Column type. It contains no values from the data.
 type ColumnCount struct {
 	LeftOutRows, LeftOutValues, Beyond int64
-	// PastBeyond is an upper bound on the number of out-of-range values among the rows that the
-	// statistics are based on (ColumnCounts.PastRows).
+	// PastBeyond is an upper bound on how many values were already out of range in the rows from
+	// which the column statistics were computed. It shows whether the current count (Beyond) is
+	// unusually high.
 	PastBeyond int64
 }
 
-// The column section of a review starts with the three counts in ColumnCounts, followed by a flag
-// that is 1 if PastRows is positive. PastRows and PastBeyond are the same on all nodes that report
-// them. To recover them after aggregation, their sums are divided by the sum of the flags, which is
-// the number of those nodes.
+// A node encodes its ColumnCounts as a header of four integers, followed by four integers per
+// column. The header holds LeftOutRows, CheckedRows, PastRows, and a flag that is 1 if PastRows is
+// positive.
+//
+// PastRows and PastBeyond are the same on all nodes that report them, so aggregation multiplies
+// them by the number of those nodes. The sum of the flags is that number, and dividing by it
+// recovers the original values.
 const columnsHeaderLen, countsPerColumn = 4, 4
 
-// ColumnsLen returns the number of integers in the column section of a review.
+// ColumnsLen returns the number of integers that encode a node's ColumnCounts for the schema s.
 func ColumnsLen(s *schemas.Schema) int { return columnsHeaderLen + countsPerColumn*len(s.Columns) }
 
-// Integers encodes the counts as the column section of a review.
+// Integers encodes the counts as a list of integers that can be summed across nodes.
 func (c *ColumnCounts) Integers() []int64 {
 	all := []int64{c.LeftOutRows, c.CheckedRows, c.PastRows, min(c.PastRows, 1)}
 	for _, one := range c.Columns {
@@ -43,9 +49,9 @@ func (c *ColumnCounts) Integers() []int64 {
 	return all
 }
 
-// readColumns decodes the sum of the nodes' column sections into r. A few values always fall
-// outside the range of any statistics, so Column.Beyond is set only if such values have become
-// significantly more frequent.
+// readColumns decodes the sum of the nodes' ColumnCounts into r. It is normal for a few values to
+// fall outside the range of a column's statistics. Their count (Column.Beyond) is therefore kept
+// only if such values have become significantly more frequent.
 func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	r.LeftOutRows, r.CheckedRows = sums[0], sums[1]
 	nodes := max(sums[3], 1)
@@ -72,7 +78,7 @@ func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 }
 
 // worstOutOfRange returns the index of the column with the most values outside the range of the
-// statistics, or -1 if there are no such values.
+// job's column statistics, or -1 if there are no such values.
 func (r *Review) worstOutOfRange() int {
 	at, maxBeyond := -1, int64(0)
 	for i, c := range r.Columns {
@@ -83,12 +89,13 @@ func (r *Review) worstOutOfRange() int {
 	return at
 }
 
-// Misfit reports a column only if enough of its checked values are out of range: at least one in
-// every misfitOneIn, and at least minMisfitRows in total.
+// These thresholds decide when a column's statistics are considered outdated (see Review.Misfit).
+// At least one in every misfitOneIn checked values must be out of range, and at least minMisfitRows
+// values in total.
 const misfitOneIn, minMisfitRows = 50, 10
 
-// Misfit returns the column in which the largest number of recent values are outside the range of
-// the job's statistics. ok is true only if there are enough such values to justify recomputing the
+// Misfit returns the column in which recent rows most often fall outside the range of the job's
+// column statistics. ok is true only if there are enough such values to justify recomputing the
 // statistics. r may be nil.
 func (r *Review) Misfit() (column string, ok bool) {
 	if r == nil {

@@ -9,18 +9,20 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A node sends its review as integers in the scalars field of its update. In an update of weight 1,
-// each scalar holds 23 bits including the sign. Larger numbers are therefore split into digits,
-// least significant first, and each digit carries the number's sign. Adding the nodes' digits
-// position by position gives the sum of their numbers. docs/internals/wire.md describes the format.
+// A node sends its review as a list of integers, in the scalars field of its update. If the update
+// has weight 1, each of these integers holds only 23 bits including the sign. Larger numbers are
+// therefore split into digits, least significant first, and each digit carries the number's sign.
+// Adding the nodes' digits position by position gives the sum of their numbers.
+// docs/internals/wire.md describes the format.
 
 const (
 	digitBits = 22
-	// MaxDigit is the largest magnitude of a scalar.
+	// MaxDigit is the largest absolute value of each integer that a node sends. Larger numbers are
+	// split into several such digits.
 	MaxDigit = 1<<digitBits - 1
 
-	// MaxModels is the maximum number of models in a review: the last round's model, the best
-	// round's model and the served model.
+	// MaxModels is the maximum number of models whose losses a node reports in one evaluation
+	// round. They are the last round's model, the best round's model and the served model.
 	MaxModels = 3
 	// MaxCount is the maximum count of rows or values that one node reports.
 	MaxCount = 1 << 36
@@ -34,24 +36,28 @@ const (
 	fractionBits = 46
 )
 
-// The number of digits that encode each kind of value.
+// Large numbers are sent as several digits of digitBits bits each. These constants give the number
+// of digits for each kind of value.
 const (
-	smallDigits  = 1 // up to maxRows
-	countDigits  = 2 // up to MaxCount
-	sumDigits    = 4 // up to maxRows·maxLoss, plus the fractional bits
+	smallDigits  = 1 // for counts up to maxRows
+	countDigits  = 2 // for counts up to MaxCount
+	sumDigits    = 4 // for sums of losses up to maxRows·maxLoss, in fixed point
 	squareDigits = 7
 )
 
-// Layout describes how the reviews of a round are arranged in an update's scalars. The zero value
-// describes a round without reviews.
+// Layout describes how a node's review (its loss statistics from an evaluation round) is arranged
+// in the scalars field of its update. The zero value describes a round in which nodes send no
+// review.
 type Layout struct {
 	Schema *schemas.Schema // the job's schema
 	Models int             // number of models, from 1 to MaxModels
-	Served bool            // whether the last model is the served one; requires Models ≥ 2
+	// Served is true if the last of the models is the release that nodes currently serve. Models
+	// must then be at least 2.
+	Served bool
 }
 
-// LayoutOf returns the layout with the given number of scalars, or the zero Layout if there is
-// none.
+// LayoutOf infers the layout of a review from the number of integers (scalars) that encode it. It
+// returns the zero Layout if no layout has that length.
 func LayoutOf(schema *schemas.Schema, scalars int) Layout {
 	for models := 1; models <= MaxModels; models++ {
 		for _, served := range []bool{false, models > 1} {
@@ -63,8 +69,8 @@ func LayoutOf(schema *schemas.Schema, scalars int) Layout {
 	return Layout{}
 }
 
-// Compared returns the number of models that are compared with the served model. They come first in
-// the review.
+// Compared returns the number of new models whose losses are compared with the served model's. They
+// come first in the list of evaluated models.
 func (l Layout) Compared() int {
 	if l.Served {
 		return l.Models - 1
@@ -72,18 +78,21 @@ func (l Layout) Compared() int {
 	return 0
 }
 
-// totals holds the numbers in one review, or in the sum of several reviews.
+// totals holds the counts and loss sums that one node reports in an evaluation round, or their sums
+// over several nodes.
 type totals struct {
-	reached [Bands]big.Int // per band, nodes with validation rows in that band or a newer one
+	// reached[i] is the number of nodes that have validation rows in age band i or a newer band.
+	reached [Bands]big.Int
 	rows    [Bands]big.Int
 	window  big.Int
-	recent  big.Int // see Review.NewRows
+	recent  big.Int // number of newly arrived rows; see Review.NewRows
 	ages    [][Bands]bigMoments
 	gains   []gainTotals
 	columns []big.Int
 }
 
-// bigMoments is an arbitrary-precision version of eval.Moments, scaled by fractionBits.
+// bigMoments is an arbitrary-precision version of eval.Moments. The sum is a fixed-point number
+// with fractionBits fractional bits, and the sum of squares has twice as many.
 type bigMoments struct{ count, sum, squares big.Int }
 
 type gainTotals struct {
@@ -96,7 +105,8 @@ func (l Layout) newTotals() *totals {
 		gains: make([]gainTotals, l.Compared()), columns: make([]big.Int, ColumnsLen(l.Schema))}
 }
 
-// each calls visit for every number, in wire order.
+// each calls visit for every number in t, in the order in which the numbers are sent. It also
+// passes the number of digits that encode each one.
 func (t *totals) each(visit func(number *big.Int, digits int)) {
 	moments := func(e *bigMoments) {
 		visit(&e.count, smallDigits)
@@ -125,7 +135,7 @@ func (t *totals) each(visit func(number *big.Int, digits int)) {
 	}
 }
 
-// Len returns the number of scalars.
+// Len returns the number of integers that encode a review with this layout.
 func (l Layout) Len() (n int) {
 	if l.Models > 0 {
 		l.newTotals().each(func(_ *big.Int, digits int) { n += digits })
@@ -133,7 +143,8 @@ func (l Layout) Len() (n int) {
 	return n
 }
 
-// scalars encodes the totals as digits. Every number must be within its bounds.
+// scalars encodes the totals as the list of integers that a node sends, splitting each number into
+// digits. Every number must fit into the digits that are reserved for it.
 func (t *totals) scalars() (all []int64) {
 	var rest, digit big.Int
 	t.each(func(number *big.Int, digits int) {
@@ -175,8 +186,9 @@ func (l Layout) parse(scalars []int64, nodes int64) (*totals, error) {
 	return t, nil
 }
 
-// check validates the totals. It works for a single review and for a sum of reviews: if each review
-// passes, so does their sum.
+// check returns an error if the totals could not have come from the given number of nodes. It works
+// both for one node's totals and for a sum over nodes: if each node's totals pass, so does their
+// sum.
 func (t *totals) check(nodes int64) error {
 	counts := slices.Concat([]big.Int{t.window, t.recent}, t.rows[:], t.columns)
 	for i := range counts {
@@ -221,8 +233,9 @@ func inRange(x *big.Int, low, high int64) bool {
 	return x.IsInt64() && x.Int64() >= low && x.Int64() <= high
 }
 
-// valid reports whether these sums could come from a set of values with magnitudes of at most
-// maxLoss. The rows argument is the maximum size of that set.
+// valid reports whether the count, sum and sum of squares are possible for a set of per-row losses
+// or loss differences. The set may have at most the given number of rows, and each value may be at
+// most maxLoss in magnitude.
 func (e *bigMoments) valid(rows int64) bool {
 	if !inRange(&e.count, 0, rows) || e.squares.Sign() < 0 {
 		return false

@@ -15,11 +15,14 @@ import (
 // maxLoss caps the squared error of a row. It corresponds to an error of 1,024 standard deviations.
 const maxLoss = 1 << 20
 
-// The smallest increases in mean loss that count as worse when two models are compared.
+// When two models are compared, one is considered worse only if its mean loss is higher by at least
+// these amounts.
 const (
-	minRelativeRise     = .01   // equivalent to a 0.5 % increase in RMSE
-	minEntropyRise      = 1e-4  // in nats
-	minSquaredErrorRise = 1e-12 // in units of the label's variance; the limit of float32 precision
+	minRelativeRise = .01  // fraction of the loss; equivalent to a 0.5% increase in RMSE
+	minEntropyRise  = 1e-4 // for cross entropy, in nats
+	// minSquaredErrorRise applies to numeric labels, in units of the label's variance. Smaller
+	// differences are beyond the precision of float32.
+	minSquaredErrorRise = 1e-12
 )
 
 // Loss computes a model's loss for each row: the squared error for a numeric label, the logarithm
@@ -30,17 +33,20 @@ type Loss struct {
 	predictor task.Predictor
 	stats     *schemas.Statistics
 	outputs   int
-	unit      float64 // scale of a numeric label's errors; 0 for other labels
-	// set, and also used as the predictor, if the model and the rows differ in schema
+	// unit is the standard deviation by which the errors of a numeric label are divided. It is 0
+	// for other labels.
+	unit float64
+	// adapter is set only if the model was trained with a different schema from that of the rows.
+	// It converts between the two schemas, and the predictor field then points to it too.
 	adapter *schemaAdapter
 
 	x, y, out, probabilities []float32
 }
 
 // NewLoss returns a Loss for the model m, whose outputs are computed by p. The model must have a
-// task. Errors of a numeric label are divided by the label's standard deviation, which is taken
-// from the statistics in the unit argument. To compare models, pass the same statistics for all of
-// them, even if their own statistics differ.
+// prediction task (see task.OfModel). For a numeric label, errors are divided by the label's
+// standard deviation according to the unit argument. To compare several models, pass the same unit
+// for all of them, even if their own column statistics differ.
 func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	labelTask, err := task.OfModel(m)
 	if err != nil {
@@ -57,9 +63,9 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 	return l, nil
 }
 
-// Append appends each row's loss to the losses slice. For a recommender, the has argument lists the
-// items that each row's owner already has; see task.LeaveOut. A row whose item is in that list is
-// excluded, and its loss is NaN.
+// Append appends each row's loss to the losses slice. For a recommender, has[i] lists the items
+// that the customer of row i already has, which cannot be recommended (see task.LeaveOut). If the
+// row's label is one of those items, the row is not evaluated and its loss is NaN.
 func (l *Loss) Append(losses []float32, rows []schemas.Row, has [][]int32) []float32 {
 	return l.Evaluate(losses, rows, has, nil)
 }
@@ -111,13 +117,14 @@ func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 	return eval.CapLoss(entropy, eval.MaxCrossEntropy)
 }
 
-// logRank returns the logarithm of the correct item's rank among all scores. The second argument is
-// that item's score. The item is ranked below any item with an equal score. The result is NaN if
-// the item is excluded.
+// logRank returns a recommender's loss for one row: the logarithm of the correct item's rank among
+// all scores. The argument named right is that item's score. The item is ranked below any item with
+// an equal score. The result is NaN if the item was excluded from the recommendations.
 //
-// Rank is used instead of cross entropy because customers see only the order of items. A
-// count-based model trained on few rows predicts underconfident probabilities, so by cross entropy
-// it would lose to an outdated model that ranks far worse.
+// Rank is used instead of cross entropy because customers see only the order of items. Cross
+// entropy could also select the wrong model. A count-based model trained on few rows predicts
+// underconfident probabilities, so an outdated model could have a lower cross entropy even though
+// it ranks items far worse.
 func logRank(scores []float32, right float32) float64 {
 	switch {
 	case math.IsInf(float64(right), -1):

@@ -6,11 +6,12 @@ import (
 )
 
 // HideNodes removes details that could identify a single node from a masked job's review. It is
-// called before the review reaches the log and the job status. r may be nil.
+// called before the review is written to the log and shown in the job status. r may be nil.
 //
-// Only the largest count of out-of-range values is kept, without its column's name, because such
-// values can come from a single node that records amounts in cents. Model.WorseRows is rounded: to
-// all rows if it was a majority of them, and otherwise to 0.
+// Out-of-range values can all come from one node, for example one that records amounts in cents.
+// HideNodes therefore keeps only the largest count of such values, and removes the name of its
+// column. It also rounds Model.WorseRows: up to the number of compared rows if it is more than half
+// of them, and otherwise down to 0.
 func (r *Review) HideNodes() {
 	if r == nil {
 		return

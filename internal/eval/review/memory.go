@@ -3,35 +3,40 @@ package review
 // Memory is the state that a recurring job keeps between runs. Coordinators call Begin and End when
 // they replay the Raft log, so the behaviour of these methods must never change.
 type Memory struct {
-	Run // the last run that enough nodes evaluated
+	Run // Run is the outcome of the latest run whose models were evaluated by enough nodes.
 
-	// ServedRows is the latest count of rows in the served release's training window. AnewRows is
-	// the value that ServedRows had when a model was last trained from scratch.
+	// ServedRows is the current number of rows in the range that the served release was trained on.
+	// It grows as new rows arrive. AnewRows is the value that ServedRows had when a model was last
+	// trained from scratch.
 	ServedRows, AnewRows int64 `json:",omitempty"`
 	SinceAnew            int   `json:",omitempty"` // runs since the last training from scratch
 
-	// Renewal is the last trial with new statistics. Window is the last trial with a different
-	// window of rows.
+	// Renewal is the outcome of the last trial that recomputed the column statistics. Window is the
+	// outcome of the last trial that trained on a different range of rows.
 	Renewal, Window Tried `json:",omitzero"`
 }
 
 // Run is the outcome of one run of a recurring job.
 type Run struct {
-	Review   *Review `json:",omitempty"` // nil if the run had no review
-	Winner   int     `json:",omitempty"` // index in Review.Models of the run's release candidate
-	Served   bool    `json:",omitempty"` // whether the last of Review.Models is the served release
-	Released bool    `json:",omitempty"`
-	Ended    int64   `json:",omitempty"` // in Unix milliseconds
+	// Review holds the nodes' summed loss statistics from the run's evaluation. It is nil if there
+	// are none.
+	Review *Review `json:",omitempty"`
+	// Winner is the index in Review.Models of the model that the run would release.
+	Winner   int   `json:",omitempty"`
+	Served   bool  `json:",omitempty"` // whether the last of Review.Models is the served release
+	Released bool  `json:",omitempty"`
+	Ended    int64 `json:",omitempty"` // in Unix milliseconds
 }
 
 // Tried records the outcome of a trial.
 type Tried struct {
 	Lost  bool  `json:",omitempty"` // true if the trial released nothing, or failed
 	Rows  int64 `json:",omitempty"` // number of rows on the nodes when the trial started
-	Since int   `json:",omitempty"` // number of regular runs completed since the trial
+	Since int   `json:",omitempty"` // number of scheduled runs completed since the trial
 }
 
-// Begin records the start of a run with plan p.
+// Begin records the start of a run with plan p. A trial is initially recorded as lost, and End
+// corrects this if the trial releases a model.
 func (m *Memory) Begin(p Plan) {
 	if !p.Trial {
 		return

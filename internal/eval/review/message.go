@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// MaxColumns is the maximum number of columns that a review lists.
+	// MaxColumns is the maximum number of columns for which a Review reports data problems.
 	MaxColumns = 16
 	// maxName is the maximum length of a column name in bytes. Message truncates longer names.
 	maxName = 200
@@ -75,9 +75,9 @@ func (r *Review) Message() *choirv1.Review {
 	return m
 }
 
-// Check returns an error if Layout.Read could not have produced the review with these arguments. It
-// does not use l.Schema. Coordinators call it when they replay the Raft log, so the set of reviews
-// that it accepts must never change.
+// Check returns an error if r is not a possible result of l.Read with the same updates and minNodes
+// arguments. It does not use l.Schema. Coordinators call Check when they replay the Raft log, so
+// the set of reviews that it accepts must never change.
 func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	nodes := int64(r.Nodes)
 	switch {

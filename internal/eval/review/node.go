@@ -8,31 +8,38 @@ import (
 )
 
 const (
-	// voteZScore is the significance threshold, in standard errors, at which a node reports
-	// ("votes") that a model is worse than the served model.
+	// voteZScore is the significance threshold, in standard errors, for a node to report that a new
+	// model is worse than the served model on the node's own rows.
 	voteZScore = 2
-	// minMaskedBandRows is the minimum number of rows in a band of a masked review. With fewer
-	// rows, the sum and the sum of squares would reveal each row's loss. A higher minimum would
-	// make the age bands of small nodes too coarse.
+	// In a masked job, minMaskedBandRows is the minimum number of rows whose losses a node sends as
+	// one sum. A node sums its losses by row age (see Bands). With fewer rows in a band, the sum
+	// and the sum of squares would reveal each row's loss. A higher minimum would leave small nodes
+	// with too few bands.
 	minMaskedBandRows = 3
 )
 
-// NodeReview holds one node's review before it is encoded and aggregated.
+// NodeReview holds the loss statistics and row counts that one node computes in an evaluation
+// round, before they are encoded and aggregated.
 type NodeReview struct {
-	Rows       [Bands]int64 // see Review.Rows
+	// Rows is the number of training and validation rows in each age band, newest first.
+	Rows       [Bands]int64
 	WindowRows int64
 	NewRows    int64
-	Ages       [][Bands]eval.Sample // losses per model and age band
-	Gains      []eval.Comparison    // comparison of each candidate with the served model
-	// threshold for voting that a candidate is worse; see Loss.MinEffect
+	// Ages[m][b] summarises the losses of model m on the rows in age band b.
+	Ages [][Bands]eval.Sample
+	// Gains compares the loss of each new model with that of the served model.
+	Gains []eval.Comparison
+	// MinEffect is the smallest increase in mean loss for which the node reports that a new model
+	// is worse than the served model. See Loss.MinEffect.
 	MinEffect eval.MinEffect
-	Columns   []int64 // the result of ColumnCounts.Integers
+	// Columns holds the counts of data problems, as encoded by ColumnCounts.Integers.
+	Columns []int64
 }
 
-// Scalars encodes the review for the node to send. In a masked job (masked is true), age bands with
-// too few rows are merged into older bands. Masking alone does not protect those rows: a
-// coordinator sees the sum over only a few nodes, and only the largest of them may have rows in a
-// narrow band.
+// Scalars encodes the review as the list of integers that the node sends. The masked argument is
+// true for a job with secure aggregation. Age bands with too few rows are then merged into older
+// bands, because masking alone would not hide those rows' losses. A coordinator sees a sum over
+// only a few nodes, and all rows in a narrow band could come from the largest of those nodes.
 func (o *NodeReview) Scalars(masked bool) []int64 {
 	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)),
 		gains: make([]gainTotals, len(o.Gains)), columns: make([]big.Int, len(o.Columns))}
@@ -84,10 +91,11 @@ func (e *bigMoments) set(t eval.Sample) {
 	}
 }
 
-// mergeThinBands merges age bands that have too few rows. Starting at the newest, it merges each
-// band into the next older one until the enough callback accepts the sum. Rows only move to older
-// bands, so a band never contains rows that are too old for it. If the oldest rows are still too
-// few, the last accepted band is merged into them.
+// mergeThinBands merges age bands (groups of rows of similar age) that have too few rows. Starting
+// with the newest band, it adds each band to the next older one until the callback reports that the
+// sum has enough rows. If too few rows are left at the oldest end, the nearest band that had enough
+// is merged into them. Rows only ever move to older bands, so a band never contains rows that are
+// too old for it.
 func mergeThinBands[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
 	var none, carried T
 	kept, oldest := -1, -1

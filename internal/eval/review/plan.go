@@ -2,9 +2,9 @@ package review
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// Window selects a node's newest rows: a fraction of the rows that the node had at a given time,
-// plus all rows that arrived later. The window therefore grows with the table. The zero value
-// selects all rows.
+// Window selects a node's newest rows. It takes the newest fraction of the rows that the node had
+// at a given time, and adds all rows that arrived later. The window therefore grows with the table.
+// The zero value selects all rows.
 type Window struct {
 	At     int64  // in Unix milliseconds
 	Newest uint32 // fraction of the rows present at time At, in millionths
@@ -25,12 +25,17 @@ func (w Window) Message() *choirv1.RowWindow {
 // served model on all rows.
 type Plan struct {
 	Train Window `json:",omitzero"`
-	// validation rows used for early stopping and the release decision
+	// Judge selects the validation rows that are used for early stopping and for deciding whether
+	// to release the model.
 	Judge Window `json:",omitzero"`
-	Anew  bool   `json:",omitempty"` // train from scratch, starting with a statistics round
-	Trial bool   `json:",omitempty"` // the run is a trial, which immediately follows another run
-	// Margin is the amount by which the run's model must beat the served model, in tenths of a
-	// standard error.
+	// Anew is true if the run trains from scratch. It then starts with a round that recomputes the
+	// column statistics.
+	Anew bool `json:",omitempty"`
+	// Trial is true for an extra run that immediately follows another run, to test a different
+	// range of rows or new column statistics.
+	Trial bool `json:",omitempty"`
+	// Margin is the amount by which the run's model must beat the served model in order to be
+	// released, in tenths of a standard error. A negative margin lets it be slightly worse.
 	Margin int32  `json:",omitempty"`
 	Why    string `json:",omitempty"` // human-readable reason for the run
 }

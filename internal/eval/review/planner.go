@@ -2,44 +2,50 @@ package review
 
 import "fmt"
 
-// When a recurring job is due, it trains once, on the rows that the served model was trained on and
-// all rows that arrived since. If the review of that run shows concept drift or outdated
-// statistics, for example, a trial follows immediately. The trial trains from scratch, on a
-// different window of rows or with new statistics. Its model replaces the served one only if it
-// passes the comparison that Plan.Margin sets.
+// A scheduled run of a recurring job trains on the rows that the served model was trained on, plus
+// all rows that arrived since. The run's evaluation may reveal a problem, such as concept drift or
+// outdated column statistics. An extra run, called a trial, then follows immediately. The trial
+// trains from scratch, on a different range of rows or with new statistics. Its model replaces the
+// served one only if their losses differ as Plan.Margin requires.
 
 // Past is the history of a job that Next uses to plan the next run.
 type Past struct {
 	Memory
 	Plan  Plan   // plan of the last run
-	Train Window // rows that the served release was trained on
-	// Restarts is true if the job can fully retrain a model: a run from scratch then starts with an
-	// untrained model and continues until the model stops improving.
+	Train Window // range of rows that the served release was trained on
+	// Restarts is true if the job can fully retrain a model. This means that a run from scratch
+	// starts with an untrained model and continues until the model stops improving.
 	Restarts bool
-	Grows    bool // whether further training only extends the model, as with trees
+	// Grows is true if further training can only add to the model and never changes its existing
+	// parts, as with tree ensembles.
+	Grows bool
 }
 
 const (
-	// minEvaluationRows is the minimum size of the window on which a run is evaluated. The window
-	// is normally the newest eighth of the run's rows. Only about a fifth of its rows are
-	// validation rows, and with fewer of those, noise would trigger early stopping.
+	// A run is normally evaluated on the newest eighth of its rows. minEvaluationRows is a lower
+	// limit on the size of that range. Only about a fifth of the rows in the range are validation
+	// rows. With too few validation rows, noise in the metrics would trigger early stopping.
 	minEvaluationRows = 4000
-	// These are the values of Plan.Margin for each kind of trial. A trial that drops old rows must
-	// be clearly better, because it uses the same rows for early stopping and for evaluation, which
-	// favours it. A trial that adds rows passes unless it is worse. A trial with new statistics has
-	// the most lenient margin, because the new statistics will also fit future rows better.
+	// These constants set how much better than the served model a trial's model must be in order to
+	// be released, in tenths of a standard error (see Plan.Margin).
+	//
+	//   - shrinkMargin is for a trial that drops old rows. It must be clearly better, because it
+	//     has the advantage of being evaluated on the rows that it used for early stopping.
+	//   - widenMargin is for a trial that adds older rows. It may be slightly worse.
+	//   - renewMargin is for a trial with new column statistics. It is the most lenient, because
+	//     the new statistics will also fit future rows better.
 	shrinkMargin, widenMargin, renewMargin = 15, -5, -10
-	// maxRunsBetweenTrials is the number of runs after which a trial may be repeated even if few
-	// new rows have arrived.
+	// A trial is normally repeated only after many new rows have arrived. maxRunsBetweenTrials is
+	// the number of scheduled runs after which it may be repeated regardless.
 	maxRunsBetweenTrials = 16
 	// maxWarmStarts is the maximum number of consecutive runs that continue training the served
 	// model.
 	maxWarmStarts = 6
 )
 
-// Next plans the next run of a recurring job. It is only for jobs whose approved terms allow the
-// statistics to be recomputed. If a regular run is due, Next plans that run. Otherwise it plans a
-// trial if one is needed, and returns false if not.
+// Next plans the next run of a recurring job. Call it only if the job's approved terms allow the
+// column statistics to be recomputed. If a scheduled run is due, Next plans that run. Otherwise it
+// plans a trial if the last run's results call for one. ok is false if no run is needed.
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
@@ -51,12 +57,15 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 		if plan, ok = p.statisticsTrial(now); !ok {
 			plan, ok = p.windowTrial(now)
 		}
-	case p.Plan.isStatisticsTrial(): // the statistics trial may not have fixed the problem
+	// The last run was a trial with new column statistics, which may not have fixed the problem. A
+	// trial that drops old rows may therefore follow it.
+	case p.Plan.isStatisticsTrial():
 		plan, ok = p.windowTrial(now)
 		ok = ok && plan.Margin == shrinkMargin
 	case p.Plan.Margin == shrinkMargin && p.Plan.Anew && p.Window.Lost && !p.Restarts:
-		// Retry with a warm start: a small, fixed number of rounds from scratch may not catch up
-		// with a model that has been trained for months.
+		// The last trial dropped old rows, trained from scratch and was not released. This job has
+		// a fixed number of rounds, which may be too few to catch up with a model that has been
+		// trained for months. Repeat the trial, this time starting from the served model.
 		plan = p.Plan
 		plan.Anew = false
 		return plan, true
@@ -68,21 +77,23 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	return plan, true
 }
 
-// isStatisticsTrial reports whether a trial tests new statistics rather than a different window of
-// rows.
+// isStatisticsTrial reports whether a trial tests new column statistics rather than a different
+// range of rows.
 func (p Plan) isStatisticsTrial() bool { return p.Margin == renewMargin }
 
-// needsRetraining reports whether a regular run should train from scratch. A model that is
-// warm-started run after run overfits its oldest rows. Tree ensembles are retrained in every run,
-// because further trees can never undo that overfitting, and a new ensemble takes only a few more
-// rounds than extending the old one.
+// needsRetraining reports whether a scheduled run should train from scratch instead of continuing
+// from the served model. A model that is trained further in run after run overfits its oldest rows,
+// so it must be retrained from time to time. Tree ensembles are retrained in every run, because
+// additional trees can never undo that overfitting. Training a new ensemble also takes only a few
+// more rounds than extending the old one.
 func (p Past) needsRetraining() bool {
 	return p.Restarts && (p.Grows || p.SinceAnew >= maxWarmStarts || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
-// validationWindow returns the window of rows on which to evaluate a run that trains on the same
-// rows as the served release. If the training window was narrowed because of concept drift, the
-// result covers at most its newer half, because its oldest rows may predate the drift.
+// validationWindow returns the range of newest rows on which a run is evaluated. It assumes that
+// the run trains on the same range of rows as the served release. If that training range was
+// narrowed because of concept drift, its oldest rows may still predate the drift. The result then
+// covers at most the newer half of the range.
 func (p Past) validationWindow(at int64) Window {
 	rows := min(max(minEvaluationRows, p.ServedRows/8), p.ServedRows)
 	if p.Train != (Window{}) {
@@ -91,23 +102,25 @@ func (p Past) validationWindow(at int64) Window {
 	return Window{at, p.Review.shareOf(rows)}
 }
 
-// statisticsTrial plans a run from scratch on the same rows if too many recent values are outside
-// the range of the statistics.
+// statisticsTrial plans a trial if too many recent values are outside the range of the job's column
+// statistics. The trial recomputes the statistics and trains from scratch on the same rows.
 func (p Past) statisticsTrial(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
 	if !misfit || p.Plan.Anew || p.Renewal.Lost && !p.mayRetry(p.Renewal, p.Review.CheckedRows) {
 		return Plan{}, false
 	}
 	what := "column " + column
-	if column == "" { // HideNodes removed the name
+	// In a masked job, the column's name was removed because it could identify a node (see
+	// Review.HideNodes).
+	if column == "" {
 		what = "the rows"
 	}
 	return Plan{Train: p.Train, Judge: p.validationWindow(now), Margin: renewMargin,
 		Why: "the statistics no longer fit " + what}, true
 }
 
-// windowTrial plans a trial that trains on the rows since the last change point in the loss. It
-// does so only if the number of these rows is far below or far above the number that the served
+// windowTrial plans a trial that trains on the rows that arrived after the last sudden change in
+// the loss. It does so only if there are far fewer or far more of these rows than the served
 // release was trained on.
 func (p Past) windowTrial(now int64) (Plan, bool) {
 	band, used := p.lastChangePoint(), p.ServedRows
@@ -127,12 +140,14 @@ func (p Past) windowTrial(now int64) (Plan, bool) {
 	return Plan{}, false
 }
 
-// shrinksWindow reports whether the given band and all newer bands together have far fewer rows
-// than the served release was trained on.
+// shrinksWindow reports whether training only on the given age band and newer ones would use far
+// fewer rows than the served release was trained on. The limit is three quarters.
 func (p Past) shrinksWindow(band int) bool { return 4*p.Review.rowsUpTo(band) <= 3*p.ServedRows }
 
-// bandAfterChange takes the age band that contains a change point, and returns the next newer band.
-// If the newer bands have too few validation rows, it returns the given band.
+// bandAfterChange returns the oldest age band on which to evaluate a trial that drops old rows. The
+// argument is the oldest band that the trial trains on. That band may include rows from before the
+// data changed, so the result is normally the next newer band. If that would leave too few
+// validation rows, the argument is returned unchanged.
 func (p Past) bandAfterChange(band int) int {
 	var rows int64
 	for _, model := range p.Review.Models[:min(len(p.Review.Models), 1)] {
@@ -146,9 +161,9 @@ func (p Past) bandAfterChange(band int) int {
 	return band - 1
 }
 
-// lastChangePoint returns the oldest age band that is newer than the most recent change point in
-// the loss. It checks the previously served model first: that model has seen the fewest new rows,
-// so its loss shows a change most clearly.
+// lastChangePoint finds the most recent sudden change in the loss, and returns the oldest age band
+// whose rows arrived after it. It first examines the losses of the model that was served before the
+// last run. That model was trained on the fewest new rows, so its loss shows a change most clearly.
 func (p Past) lastChangePoint() int {
 	models, band := p.Review.Models, Bands-1
 	if p.Served && (!p.Plan.Trial || !p.Released) {
@@ -170,13 +185,14 @@ func (p Past) lastChangePoint() int {
 	return band
 }
 
-// mayRetry reports whether enough rows have arrived since the trial t that another trial could have
-// a different outcome. The arrivals must amount to two fifths of the rows argument, unless
-// maxRunsBetweenTrials runs have passed. Trials for a persistent problem thus become less and less
-// frequent, while a new problem triggers one immediately.
+// mayRetry reports whether the trial t is worth repeating, because enough new rows have arrived to
+// change its outcome. The number of new rows must be at least two fifths of the rows argument.
+// After maxRunsBetweenTrials runs, the result is true regardless. Trials for a persistent problem
+// thus become less and less frequent, while a new problem triggers a trial immediately.
 //
-// If old rows expire, the total number of rows does not grow. The arrivals are therefore also
-// estimated as the last run's new rows times the number of runs since the trial.
+// New rows are counted as the growth in the total number of rows. That total does not grow if old
+// rows expire, so a second estimate is also used: the last run's new rows times the number of runs
+// since the trial.
 func (p Past) mayRetry(t Tried, rows int64) bool {
 	came := p.Review.rowsUpTo(Bands-1) - t.Rows
 	if p.Plan.Judge != (Window{}) {
@@ -185,7 +201,7 @@ func (p Past) mayRetry(t Tried, rows int64) bool {
 	return t.Since >= maxRunsBetweenTrials || 5*came >= 2*rows
 }
 
-// rowsUpTo returns the number of rows in a band and all newer ones.
+// rowsUpTo returns the number of rows in the given age band and all newer bands.
 func (r *Review) rowsUpTo(band int) (rows int64) {
 	for _, n := range r.Rows[:min(band+1, len(r.Rows))] {
 		rows += n

@@ -14,56 +14,75 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Bands is the number of age bands into which a node divides its rows. Band 0 holds the newest
-// rows.
+// Bands is the number of age bands. A node sorts its rows into these bands by age, and reports its
+// losses for each band separately. Band 0 holds the newest rows.
 const Bands = 25
 
-// BandEnd returns the fraction of a node's rows, in millionths, that are in the given band or a
-// newer one. The oldest band ends at 100 % of the rows, the band two places newer at 50 %, the band
-// four places newer at 25 %, and so on.
+// BandEnd returns the fraction of a node's rows, in millionths, that are in the given age band or a
+// newer one. The fraction is 100% for the oldest band, and halves with every two bands towards the
+// newest.
 func BandEnd(band int) uint32 {
 	older := Bands - 1 - band
 	return [2]uint32{1_000_000, 707_107}[older%2] >> (older / 2)
 }
 
-// Review is the sum of the nodes' reviews. It is treated as immutable once it has been built.
+// Review holds the loss statistics and the counts of data problems from an evaluation round, summed
+// over all nodes. It must not be modified once it has been built.
 type Review struct {
 	Nodes uint32 `json:",omitempty"` // number of nodes that contributed validation rows
-	// Exponent sets the unit of all Moments in the review to 2^Exponent nats. For a numeric label,
-	// the unit is 2^Exponent times the label's variance according to the first model's statistics.
+	// Exponent sets the unit of the losses in Models, which is 2^Exponent nats. For a numeric
+	// label, the losses are squared errors, and the unit is 2^Exponent times the label's variance.
+	// That variance comes from the first model's column statistics.
 	Exponent int32 `json:",omitempty"`
 
-	Rows []int64 `json:",omitempty"` // training and validation rows in each band, newest first
-	// the candidates, followed by the served model if there is one
-	Models  []Model  `json:",omitempty"`
-	Columns []Column `json:",omitempty"` // columns with a non-zero count, worst first
+	// Rows is the number of training and validation rows in each age band, newest first.
+	Rows []int64 `json:",omitempty"`
+	// Models holds the results of the new models that could be released, followed by those of the
+	// served model if there is one.
+	Models []Model `json:",omitempty"`
+	// Columns lists the columns that have data problems, worst first.
+	Columns []Column `json:",omitempty"`
 
-	LeftOutRows int64 `json:",omitempty"` // rows that the job's schema excludes
-	CheckedRows int64 `json:",omitempty"` // recent rows that were checked against the statistics
-	WindowRows  int64 `json:",omitempty"` // rows in the training window
-	// rows that arrived after the plan's validation window was set (Plan.Judge.At)
+	// LeftOutRows is the number of rows that were excluded because they do not fit the job's
+	// schema.
+	LeftOutRows int64 `json:",omitempty"`
+	// CheckedRows is the number of recent rows whose values were compared with the range of the
+	// job's column statistics.
+	CheckedRows int64 `json:",omitempty"`
+	// WindowRows is the number of rows in the range that the run trains on (Plan.Train).
+	WindowRows int64 `json:",omitempty"`
+	// NewRows is the number of rows that arrived after Plan.Judge.At, the reference time of the
+	// run's validation window.
 	NewRows int64 `json:",omitempty"`
 }
 
-// Model holds the review results of one model.
+// Model holds one model's loss statistics from an evaluation round, summed over all nodes.
 type Model struct {
-	// Ages holds the moments of the loss on the validation rows in each age band. Bands with too
-	// few rows have been merged into older bands.
+	// Ages summarises the model's loss on the validation rows, with one element for each age band,
+	// newest first. Bands with too few rows have been merged into older bands.
 	Ages []eval.Moments `json:",omitempty"`
-	// Gain holds the moments of the per-row gain in the validation window: the served model's loss
-	// minus this model's loss.
-	Gain       eval.Moments `json:",omitzero"`
-	WorseNodes uint32       `json:",omitempty"` // nodes on which this model is significantly worse
-	// how many of the rows counted in Gain are on those nodes
-	WorseRows int64  `json:",omitempty"`
-	Nodes     uint32 `json:",omitempty"` // nodes that compared this model with the served one
+	// Gain summarises the served model's loss minus this model's loss, for each row in the
+	// validation window. A positive mean shows that this model is better.
+	Gain eval.Moments `json:",omitzero"`
+	// WorseNodes is the number of nodes on which this model is significantly worse than the served
+	// model.
+	WorseNodes uint32 `json:",omitempty"`
+	// WorseRows is the number of compared rows on the nodes that found this model significantly
+	// worse than the served model.
+	WorseRows int64 `json:",omitempty"`
+	// Nodes is the number of nodes that compared this model with the served model.
+	Nodes uint32 `json:",omitempty"`
 }
 
-// Column counts the values in one column that a job cannot use unchanged.
+// Column counts the data problems in one column: values that do not fit the job's schema or its
+// column statistics.
 type Column struct {
 	Name        string
 	LeftOutRows int64 `json:",omitempty"` // rows excluded because of their value in this column
-	// values treated as missing or clipped to the schema's range
+	// LeftOutValues is the number of values that did not fit the schema, and were treated as
+	// missing or clipped to the schema's range.
 	LeftOutValues int64 `json:",omitempty"`
-	Beyond        int64 `json:",omitempty"` // checked values outside the range of the statistics
+	// Beyond is the number of recent values that were outside the range of the job's column
+	// statistics.
+	Beyond int64 `json:",omitempty"`
 }

@@ -23,10 +23,10 @@ func Comparable(job, older *schemas.Schema) bool {
 		!slices.ContainsFunc(older.FeatureColumns(), lacks)
 }
 
-// NewLossAs is like NewLoss, but the rows have the schema of the given statistics (unit) rather
-// than the model's schema. That schema may have been extended since the model was trained. Each row
-// is converted as it would be for a prediction request. A label that the model cannot predict, such
-// as a new class, counts as a wrong prediction.
+// NewLossAs is like NewLoss, but for rows whose schema may have been extended since the model was
+// trained. The rows must have the schema of the unit argument. Each row is converted to the model's
+// schema in the same way as a prediction request. A label that the model cannot predict, such as a
+// new class, is treated as a wrong prediction.
 func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	job := unit.Schema()
 	if m.Schema.Digest() == job.Digest() {
@@ -38,7 +38,8 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 			m.Schema.Name)
 	}
 	growing := *job
-	growing.Grow = true // clips numbers to the model's range
+	// With Grow set, the conversion clips a number that is outside the range of the model's schema.
+	growing.Grow = true
 	o := &schemaAdapter{model: m, predictor: p, job: unit,
 		terms:       schemas.NewTerms(&growing, m.Schema),
 		outputIndex: outputIndexes(m.Schema.LabelColumn(), job.LabelColumn())}
@@ -56,17 +57,20 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 // schemaAdapter wraps a model with an older schema so that its inputs and outputs match a job's
 // schema.
 type schemaAdapter struct {
-	model       *model.Model
-	predictor   task.Predictor
-	job         *schemas.Statistics
-	terms       *schemas.Terms
-	outputIndex []int // the result of outputIndexes; nil unless the label is a class or item
+	model     *model.Model
+	predictor task.Predictor
+	job       *schemas.Statistics
+	terms     *schemas.Terms
+	// outputIndex maps each class or item in the job's schema to the model's output for it, or to
+	// -1 if the model has none. It is nil for other kinds of label.
+	outputIndex []int
 
 	x, out []float32 // features and outputs of the rows last passed to the read method
 }
 
-// outputIndexes maps each class or item of the job's label to its index in the older label, or to
-// -1 if the older label does not have it.
+// outputIndexes matches the label column of a job's schema with the label column of an older
+// schema. For each class or item in the job's schema, it returns the index in the older schema, or
+// -1 if the older schema does not have it.
 func outputIndexes(older, job *schemas.Column) (places []int) {
 	byName := map[string]int{}
 	for i, name := range older.Categories {
@@ -81,7 +85,9 @@ func outputIndexes(older, job *schemas.Column) (places []int) {
 		places = slices.Repeat([]int{-1}, int(job.Max)+1)
 		for id := int(job.Min); id < len(places); id++ {
 			own := id
-			if len(job.Categories) > 0 { // ids with a vocabulary are numbered from 1
+			// The column lists its ids by name. Such ids are numbered from 1 and are matched by
+			// name.
+			if len(job.Categories) > 0 {
 				own = byName[job.Categories[id-1]]
 			}
 			if own >= int(older.Min) && own <= int(older.Max) {

@@ -8,7 +8,8 @@ const WholePPM = 1_000_000
 // All reports whether the window selects every row, including old rows that are imported later.
 func (w Window) All() bool { return w.Newest == 0 || w.Newest >= WholePPM }
 
-// Coarse returns the window with its fraction rounded up to the next age band boundary.
+// Coarse returns the window with its fraction of rows rounded up, so that it covers a whole number
+// of age bands (see BandEnd).
 func (w Window) Coarse() Window {
 	for band := 0; !w.All(); band++ {
 		if end := BandEnd(band); end >= w.Newest {

@@ -2,9 +2,10 @@ package review
 
 import "choir.example/internal/reasons"
 
-// Texts in a job's status that CLI commands compare against.
+// These texts appear in a job's status. CLI commands recognise them by comparing the status with
+// these constants.
 const (
-	// Due is the Plan.Why of a regular, scheduled run.
+	// Due is the reason (Plan.Why) that is shown for a regular, scheduled run.
 	Due = reasons.RunIsDue
 	// TrialLost is the status note of a job whose last run was a trial that released nothing.
 	TrialLost = reasons.TrialLost

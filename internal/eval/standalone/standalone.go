@@ -23,8 +23,9 @@ import (
 	"choir.example/model/task"
 )
 
-// These early stopping defaults apply if a job has a fixed number of rounds. That number cannot be
-// reused, because it does not indicate how many passes training on a single node needs.
+// These are the early stopping defaults for a job that has a fixed number of rounds. The job's
+// number of rounds is not used as the number of passes over the data, because training without
+// federation may need a very different number.
 const (
 	defaultPasses   = 200
 	defaultPatience = 10
@@ -35,9 +36,11 @@ const (
 type Config struct {
 	Network *model.Network
 	Batch   int
-	Pass    model.TrainConfig // settings of the first pass; each later pass increments the seed
-	Passes  int               // maximum number of passes
-	Stop    stopping.Rule
+	// Pass holds the training settings for the first pass over the data. Each later pass uses the
+	// same settings with the next seed.
+	Pass   model.TrainConfig
+	Passes int // maximum number of passes
+	Stop   stopping.Rule
 	// Continue is called after each pass with the number of finished passes. Training stops if it
 	// returns false, for example when a time limit is reached. It may be nil.
 	Continue func(finished int) bool
@@ -83,10 +86,12 @@ type Examples struct {
 
 // Result is the outcome of Train. The best pass is the one whose parameters are kept.
 type Result struct {
-	model.Training                  // training statistics of the best pass
-	BestPass       int              // number of the best pass, from 1; 0 if no pass finished
-	Best           stopping.Point   // metrics of the best pass; Examples is 0 without validation
-	Curve          []stopping.Point // metrics of every evaluated pass
+	model.Training     // training statistics of the best pass
+	BestPass       int // number of the best pass, from 1; 0 if no pass finished
+	// Best holds the validation metrics of the best pass. Best.Examples is 0 if there were no
+	// validation rows.
+	Best  stopping.Point
+	Curve []stopping.Point // metrics of every evaluated pass
 }
 
 // Train trains params in place. On return, params holds the parameters from the best pass, even if

@@ -10,14 +10,16 @@ import (
 // masked evaluations are always aggregated together. Examples is at least 1.
 type SetLoss struct{ Examples, Loss int64 }
 
-// Compare is like Better, but allows for the two points having been evaluated by different fixed
-// sets of nodes. There are three cases:
+// Compare reports whether the latest evaluation is better than the best one so far. It is like
+// Better, but allows for masked jobs, in which different fixed sets of nodes may have contributed
+// to the two evaluations. There are three cases:
 //
-//   - If both points have the same sets, Better decides.
-//   - If the best point has no sets, because it predates them, the latest point is considered
-//     better. But if both have the same number of examples, Better decides.
-//   - Otherwise Compare uses the loss on the sets that evaluated both points. If there are no such
-//     sets, the comparable result is false.
+//   - If the same sets contributed to both, Better decides.
+//   - The best evaluation may be from before the sets were formed. The latest one is then
+//     considered better, unless both have the same number of examples, in which case Better
+//     decides.
+//   - Otherwise Compare uses the loss on the sets that contributed to both. If there are no such
+//     sets, it returns false for comparable.
 func (r Rule) Compare(labelTask task.Task, latest, best Point) (better, comparable bool) {
 	var gain big.Int
 	common := 0

@@ -21,9 +21,9 @@ import (
 // Rule holds the early stopping settings from the stop_early section of a job.
 type Rule struct {
 	Patience uint32 // in rounds; 0 disables early stopping
-	// MinGain is the smallest relative gain in a metric that counts as an improvement, in
-	// millionths. If it is 0, there is no allowance for noise: only the primary metric is used, and
-	// training ends Patience rounds after the best round.
+	// MinGain is the smallest relative gain in a metric that is treated as an improvement rather
+	// than noise, in millionths. If it is 0, any gain in the primary metric is an improvement, and
+	// the loss is ignored. Training then ends Patience rounds after the best round.
 	MinGain uint32
 }
 
@@ -33,10 +33,11 @@ type Point struct {
 	Nodes, Examples int64   // both 0 if no node evaluated the model
 	Values          []int64 // the task's metrics in millionths
 	Loss            int64   // mean loss, in millionths
-	Rarest          int64   // examples of the rarer class of a binary label; 0 if unknown
+	// Rarest is the number of examples in the rarer class of a binary label, or 0 if it is unknown.
+	Rarest int64
 
-	// Sets holds the loss of each fixed set of nodes that contributed to the point, keyed by the
-	// set's first node. It is used only in masked jobs.
+	// Sets is used only in masked jobs. It holds the loss for each fixed set of nodes that
+	// evaluated the model, keyed by the name of the set's first node.
 	Sets map[string]SetLoss `json:",omitempty"`
 }
 
@@ -50,10 +51,10 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 		min(yes, no), nil}
 }
 
-// Better reports whether point a has a better model than point b, according to the primary metric.
-// If MinGain is set, two more rules apply. First, a point that was evaluated on more than twice as
-// many examples as the other wins. Second, if the primary metrics are so close that a single
-// example could explain the difference, the loss decides.
+// Better reports whether evaluation a shows a better model than evaluation b, according to the
+// primary metric. If MinGain is set, two more rules apply. First, an evaluation wins if it covers
+// more than twice as many examples as the other. Second, if the primary metrics are so close that a
+// single example could explain the difference, the lower loss wins.
 func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
 		return task.Better(labelTask, a.Values, b.Values)
@@ -75,19 +76,21 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	return loss.signed(a) > loss.signed(b)
 }
 
-// Ends reports whether training should stop. The curve has one point for each round so far. The
-// last argument is the number of evaluated rounds since the best round.
+// Ends reports whether training should stop. The curve holds the evaluation of each round so far.
+// The argument named worse is the number of evaluated rounds since the best round.
 func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 	return r.Patience > 0 &&
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
 }
 
 // stalled reports whether neither the primary metric nor the loss has improved by MinGain over the
-// last Patience rounds. The nodes that participate vary between rounds, so the gain is estimated in
-// two ways, and either estimate is enough to continue training. The first compares the mean of the
-// last Patience rounds with the mean of the Patience rounds before, which averages out the
-// variation. The second sums only the changes between consecutive rounds that have the same numbers
-// of nodes and examples.
+// last Patience rounds.
+//
+// Different nodes participate in different rounds, which makes the metrics noisy. The improvement
+// is therefore estimated in two ways, and training continues if either estimate is large enough.
+// The first compares the mean of the last Patience rounds with the mean of the Patience rounds
+// before them. The second adds up the changes from one round to the next, but only where both
+// rounds have the same numbers of nodes and examples.
 func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
 	n, window := len(curve), int(r.Patience)
 	if n < 2*window {
@@ -137,9 +140,10 @@ func (f metric) signed(p Point) int64 {
 	return v
 }
 
-// start returns the metric's first known value in the curve. Gains are measured relative to this
-// value. If they were relative to the latest value, a loss that keeps halving towards 0 would never
-// count as stalled.
+// start returns the metric's first known value in the learning curve. Early stopping uses it as the
+// scale for deciding whether an improvement is large enough. With only the latest value as the
+// scale, a loss that keeps halving towards 0 would always seem to improve, and training would never
+// stop.
 func (f metric) start(curve []Point) int64 {
 	for _, p := range curve {
 		if f.known(p) {
@@ -165,8 +169,8 @@ func (f metric) mean(points []Point) (mean int64, ok bool) {
 	return sum.Quo(&sum, &weight).Int64(), true
 }
 
-// stepGain sums the gains between consecutive points that have the same numbers of nodes and
-// examples.
+// stepGain adds up the metric's improvements from each round to the next. It skips a pair of rounds
+// if their numbers of nodes or examples differ, because their metrics are then not comparable.
 func (f metric) stepGain(points []Point) (gain int64) {
 	for i, p := range points[1:] {
 		q := points[i]

@@ -38,13 +38,13 @@ func (t Trend) Note(evidence, longer string) string {
 	return ""
 }
 
-// minImprovingGain is the relative gain in the primary metric, in millionths, above which a model
-// counts as still improving.
+// minImprovingGain is used to warn that training ended while the model was still improving. The
+// primary metric must have improved in the last rounds by more than this fraction, in millionths.
 const minImprovingGain = 2000
 
 // TrendOf classifies the end of a learning curve, and returns a description of the metric values
-// that support the result. It compares means over windows that span a quarter of the curve, up to
-// ten rounds.
+// that support the result. To reduce noise, it compares moving averages of the metrics. Each
+// average covers a quarter of the rounds, but at most ten.
 func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) {
 	rounds := len(curve)
 	curve = slices.DeleteFunc(slices.Clone(curve), func(p Point) bool { return p.Examples == 0 })
@@ -79,9 +79,9 @@ func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) 
 	return Settled, ""
 }
 
-// best returns the metric's best mean over any window of consecutive points, and the index of that
-// window's last point. It skips windows whose last point has no value for the metric. The index is
-// -1 if all windows are skipped.
+// best computes a moving average of the metric over the given number of rounds (window). It returns
+// the best average, and the index in the curve of the last round in that average. An average is
+// skipped if its last round has no value for the metric. The index is -1 if all are skipped.
 func (f metric) best(curve []Point, window int) (top int64, at int) {
 	at = -1
 	for end := window; end <= len(curve); end++ {

@@ -19,11 +19,13 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Role is one of the four kinds of part that make up a job. A job has exactly one part for each
-// role.
+// Role identifies one of the four main parts of a job: its model family, its differential privacy
+// mechanism (Protection), its strategy or its encoding of updates. A job has exactly one part for
+// each role.
 type Role int
 
-// The roles. An ordinary setting has the zero Role.
+// These are the roles of a job's four main parts. A Part that describes any other setting has the
+// zero Role.
 const (
 	Family Role = iota + 1
 	Protection
@@ -31,11 +33,12 @@ const (
 	Encoding
 )
 
-// Traits is a set of capabilities that parts need or offer.
+// Traits is a set of capabilities, such as per-example gradients. One part of a job can need a
+// capability that another part must offer.
 type Traits uint32
 
-// The individual traits. The traits table below describes each one and names the role that offers
-// it.
+// These are the individual capabilities. The traits table below describes each one, and names the
+// part of a job that must offer it.
 const (
 	Gradients Traits = 1 << iota
 	Deltas
@@ -89,30 +92,34 @@ var traits = []struct {
 	{Learning, Family, "a trainable model"},
 }
 
-// Part describes a job's model family, protection, strategy or encoding, or one of its other
-// settings.
+// Part lists the capabilities that one component of a job needs and offers. The component is the
+// job's model family, differential privacy mechanism, strategy or update encoding, or any other
+// setting.
 type Part struct {
 	Role   Role
 	Key    string // key in the job file, such as robust.rule
 	Name   string // name in errors, such as "robust rule median"; defaults to Key
 	Needs  Traits
 	Offers Traits
-	// Instead is the alternative that errors suggest, such as "use recommend: neural". If it is
-	// empty, they suggest removing the key.
+	// Instead is the fix that error messages suggest if this part conflicts with another, such as
+	// "use recommend: neural". If it is empty, they suggest removing the key from the job file.
 	Instead  string
 	Protocol uint32 // oldest protocol version that supports the part; 0 means all versions
 	Rounds   uint64 // maximum number of useful training rounds; 0 means no limit
-	// A family may set a default round limit, UsualRounds, for jobs that do not set rounds. Such a
-	// job stops early after Patience rounds without improvement.
+	// UsualRounds is a model family's default limit on the number of rounds, if it has one. It
+	// applies to jobs that do not set rounds. Such a job stops early after Patience rounds without
+	// improvement.
 	UsualRounds uint64
 	Patience    uint32
-	// Inputs is set for a family that supports only one input encoding. It is the default for jobs
-	// that do not set inputs.
+	// Inputs is set if a model family supports only one way of encoding columns as model inputs. It
+	// names that encoding, which becomes the default for the job's inputs key.
 	Inputs string
-	Sparse bool // the family's vectors are mostly zeros, and are sent sparsely unless masked
-	// FixedGroups is true for a model family whose updates barely change between rounds. If a node
-	// missed a round, the difference between two sums would reveal its update. Masked groups must
-	// therefore keep the same members.
+	// Sparse is true if a model family's updates are mostly zeros. They are then sent in a sparse
+	// format, unless the job uses secure aggregation.
+	Sparse bool
+	// FixedGroups is true if a model family's secure aggregation groups must keep the same members
+	// in every round. This is needed if a node's update barely changes between rounds. If such a
+	// node missed a round, the difference between two sums of its group would reveal its update.
 	FixedGroups bool
 	// Recounts is true for a model family that mostly trains by gradient descent, but also has
 	// rounds in which nodes send counts. The function family.Recounts identifies those rounds.
@@ -122,8 +129,8 @@ type Part struct {
 // Has reports whether the part offers all the traits in t.
 func (p Part) Has(t Traits) bool { return p.Offers&t == t }
 
-// Setting returns the part for a key of a job file. The second argument tells whether the job sets
-// the key; if it does not, the part needs no traits.
+// Setting returns a Part that describes one key of a job file and the capabilities that the key
+// needs. Pass false for set if the job does not use the key. The Part then needs nothing.
 func Setting(key string, set bool, needs Traits) Part {
 	if !set {
 		needs = 0
@@ -131,17 +138,18 @@ func Setting(key string, set bool, needs Traits) Part {
 	return Part{Key: key, Needs: needs}
 }
 
-// Or returns a copy of the part with the given text in its Instead field, the alternative that
-// errors suggest.
+// Or returns a copy of p with its Instead field set. Error messages suggest that text as a fix if p
+// conflicts with another part of the job.
 func (p Part) Or(instead string) Part {
 	p.Instead = instead
 	return p
 }
 
-// ConflictError reports that Part needs a trait that Other does not offer.
+// ConflictError reports that two parts of a job are incompatible: Part needs a capability that
+// Other does not offer.
 type ConflictError struct {
 	Part, Other Part
-	Missing     string // description of the missing trait
+	Missing     string // description of the missing capability
 }
 
 func (r *ConflictError) Error() string {
@@ -149,10 +157,12 @@ func (r *ConflictError) Error() string {
 		cmp.Or(r.Part.Name, r.Part.Key), r.Missing, r.Other.Name, r.Part.alternative(), r.Other.alternative())
 }
 
-// Check returns an error if one part needs a trait that another part should offer but does not. It
-// reports the first such need, as a ConflictError wrapped in a setting.Error for the key of the
-// part that has the need. Each trait is offered by one role. If none of the given parts has that
-// role, the need is not checked.
+// Check returns an error if the given parts of a job are incompatible. Each capability must be
+// offered by the part with one particular role, such as the model family. If that part is not among
+// the arguments, the capability is not checked.
+//
+// Check reports only the first conflict. The error is a ConflictError, wrapped in a setting.Error
+// that names the job file key which needs the capability.
 func Check(all ...Part) error {
 	for _, p := range all {
 		for _, t := range traits {

@@ -13,29 +13,33 @@ import (
 	"choir.example/internal/job/capability"
 )
 
-// Family is a compiled architecture. It is immutable and safe for concurrent use. A model's
-// parameters are one flat slice, in which the parameters trained by gradient descent come first.
+// Family is a model architecture that has been compiled and is ready for training and prediction.
+// It is immutable and safe for concurrent use. A model's parameters are one flat slice, in which
+// the parameters trained by gradient descent come first.
 type Family interface {
 	// Init writes the initial parameters. A given seed produces identical bits on every processor.
 	Init(params []float32, seed uint64)
-	// Tally returns the Tally of a training round, or nil if the round uses gradient descent.
-	// Rounds are numbered from 1. period is the number of rounds in each run of a recurring job,
-	// and 0 for other jobs.
+	// Tally returns the procedure for a training round that sums the nodes' statistics, such as
+	// tree histograms. It returns nil if the round uses gradient descent instead. Rounds are
+	// numbered from 1. period is the number of rounds in each run of a recurring job, and 0 for
+	// other jobs.
 	Tally(round, period uint64) Tally
 	// Predictor returns a predictor that retains params and does not modify them.
 	Predictor(params []float32) Predictor
 }
 
-// Growing is implemented by families whose models and vectors consist mostly of unused capacity,
-// which is not transmitted.
+// Growing is implemented by model families whose models grow during training. Their parameters and
+// updates have space for the largest possible model, but most of that space is unused and is not
+// transmitted.
 type Growing interface {
 	// TypicalBytes estimates the sizes of a model file during training and of an update.
 	TypicalBytes() (model, update int64)
 }
 
-// Coarsening is implemented by families that can train the same kind of model from smaller vectors.
+// Coarsening is implemented by model families that can also be trained with smaller, less detailed
+// updates, such as coarse histograms for trees.
 type Coarsening interface {
-	// Coarse returns the version of the family that uses the smaller vectors.
+	// Coarse returns the version of the family that trains with the smaller, less detailed updates.
 	Coarse() Family
 }
 
@@ -48,17 +52,19 @@ const (
 // Tally describes a training round that computes the next model from the unweighted sum of the
 // nodes' vectors, such as the histograms of trees.
 type Tally interface {
-	// Len returns the length of the vectors.
+	// Len returns the length of the vector that each node sends.
 	Len() int
-	// Contribute computes a new vector, with values within ±2^23, from examples x and targets y.
-	// cache must belong to these examples or be nil. The cache only saves time and never changes
+	// Contribute computes the vector that a node sends in this round, from its examples x and
+	// targets y. The result is newly allocated, and its values are within ±2^23. cache may be nil,
+	// but must not have been used with other examples. The cache only saves time and never changes
 	// the result.
 	Contribute(params, x, y []float32, cache *Cache) ([]int32, error)
 	// ContributeFrom is like Contribute but reads the examples from a source. cache may be nil or
 	// may have been used for other examples. The cache does not grow beyond CacheBytes(from).
 	ContributeFrom(params []float32, from Source, cache *Cache) ([]int32, error)
-	// Advance updates params in place to those of the next model, with identical bits on every
-	// processor. It must tolerate any sum, because nodes may be Byzantine.
+	// Advance computes the next model from the sum of the nodes' vectors, and writes it to params.
+	// The result must be bit-identical on every processor. Advance must tolerate any sum, because
+	// nodes may be Byzantine.
 	Advance(params []float32, sum []int64)
 }
 
@@ -71,17 +77,20 @@ func RoundInRun(round, began uint64) uint64 {
 	return round
 }
 
-// Recounts reports whether a training round is the first round of a run. period is the number of
-// rounds per run, or 0 for a job that does not recur.
+// Recounts reports whether a training round is the first round of a run. In that round, some model
+// families have the nodes send counts instead of gradients. period is the number of rounds per run,
+// or 0 for a job that does not recur.
 func Recounts(round, period uint64) bool {
 	return round == 1 || period > 0 && round > 0 && (round-1)%period == 0
 }
 
-// Bounded is implemented by a Tally whose values have tighter bounds than ±2^23. Masked vectors are
-// dense and their bit width depends on the bounds, so tighter bounds make them smaller.
+// Bounded is implemented by a Tally whose vector elements have a smaller range than the general
+// limit of ±2^23. Secure aggregation sends every element with enough bits for its range, so a
+// smaller range makes masked updates smaller.
 type Bounded interface {
-	// Bounds returns the range of every coordinate of a vector computed from at most the given
-	// number of examples, which may be up to 2^40. Only Min and Max depend on that number.
+	// Bounds returns the possible range of every element in a vector that was computed from at most
+	// the given number of examples. That number may be up to 2^40. It affects only the Min and Max
+	// fields of the result.
 	Bounds(examples int64) []Span
 	// Examples returns the number of examples that a node's vector was computed from, or 0 if the
 	// vector does not contain that information.
@@ -103,17 +112,17 @@ type Span struct {
 type Source interface {
 	// Len returns the number of examples.
 	Len() int
-	// Begin starts a pass. If rng is nil, the examples are read in their stored order. Otherwise
-	// they are shuffled, and the order depends on rng and on the calls to Begin since the last
-	// Begin(nil).
+	// Begin starts a pass over the examples. If rng is nil, they are read in their stored order.
+	// Otherwise they are shuffled. The shuffled order depends on rng, and also on the earlier
+	// shuffled passes since the last call to Begin(nil).
 	Begin(rng *rand.Rand)
 	// Read writes the next examples consecutively to x, and their targets to y. The length of x
 	// determines the number of examples. At least that many must remain in the pass.
 	Read(x, y []float32) error
 }
 
-// CacheBytes returns the maximum size of a cache for the examples of a source. A source sets this
-// limit by implementing a Room method. Without one there is effectively no limit.
+// CacheBytes returns the maximum size in bytes of a Cache for the examples in s. If s has a Room
+// method, that method provides the limit. Otherwise there is effectively no limit.
 func CacheBytes(s Source) int64 {
 	if s, ok := s.(interface{ Room() int64 }); ok {
 		return s.Room()
@@ -144,7 +153,7 @@ func EachChunk(s Source, width, rows int, do func(x, y []float32) error) error {
 // values per example.
 func ChunkRows(values int) int {
 	rows := min(max(1<<18/max(values, 1), 1), 4096)
-	if rows > 64 { // predictors process 64 rows at a time
+	if rows > 64 { // Round down to a multiple of 64, because predictors process 64 rows at a time.
 		rows -= rows % 64
 	}
 	return rows
@@ -158,7 +167,8 @@ type Cache struct{ value any }
 // StoreCache replaces the content of a cache.
 func StoreCache(c *Cache, content any) { c.value = content }
 
-// LoadCache returns the content of a cache. A different family may have stored it.
+// LoadCache returns the content of a cache. Callers must check its type, because a different model
+// family may have stored it.
 func LoadCache(c *Cache) any { return c.value }
 
 // Predictor writes the outputs of each example of x to out. It is safe for concurrent use.
@@ -179,7 +189,8 @@ func Wrap(part capability.Part, f Family) Handle { return Handle{part, f} }
 // String returns the human-readable name of the family.
 func (h Handle) String() string { return h.part.Name }
 
-// Of returns the family of a compiled architecture.
+// Of returns the Family that the handle refers to, or nil if the architecture has not been
+// compiled.
 func Of(h Handle) Family { return h.family }
 
 // ForTraining is like Of but returns the version of the family that uses coarse histograms, if

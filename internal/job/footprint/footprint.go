@@ -14,12 +14,13 @@ import (
 	"choir.example/internal/job/mechanism"
 )
 
-// sizes holds the size in bytes of one copy of each object, at four bytes per value.
+// sizes holds the size in bytes of one copy of each large object that a job keeps in memory, at
+// four bytes per value.
 type sizes struct {
 	model   int64
-	trained int64 // the parameters that are trained by gradient descent
-	update  int64 // the vectors of an update
-	state   int64 // the server state that is kept between rounds
+	trained int64 // size of the parameters that are trained by gradient descent
+	update  int64 // size of the vectors in one node's update
+	state   int64 // size of the state that the coordinator keeps between rounds
 }
 
 func sizesOf(a *fedavg.Algorithm, round uint64) sizes {
@@ -44,42 +45,58 @@ func hasTrait(a *fedavg.Algorithm, t capability.Traits) bool {
 // Node returns the bytes that a node needs for a training round. Rounds are numbered from 1.
 func Node(a *fedavg.Algorithm, round uint64) int64 {
 	s := sizesOf(a, round)
-	// two copies coexist: quantised update and payload, then payload and envelope
+	// While a node sends its update, two copies exist at a time: first the quantised update and the
+	// signed payload, then the payload and its encrypted envelope.
 	sending := 2 * s.update
-	if s.trained < s.model { // the model stays in memory, unless the update replaces all of it
+	// If gradient descent does not train all of the parameters, the model also stays in memory
+	// while the update is sent.
+	if s.trained < s.model {
 		sending += s.model
 	}
-	// Secure aggregation also retains the update, and its payload uses wider integers.
+	// Secure aggregation needs more memory, because the node retains its unmasked update and the
+	// masked copy uses wider integers.
 	if mechanism.MasksOf(a.Privacy).On {
 		sending += 3 * s.update
 	}
-	return max(2*s.model, trainingBytes(a, s), sending) // 2*s.model: the file and its parameters
+	// The peak is the largest of three phases: loading, training and sending. Loading needs twice
+	// the model's size, for the file and the decoded parameters.
+	return max(2*s.model, trainingBytes(a, s), sending)
 }
 
-// trainingBytes returns the bytes that a client holds during local training.
+// trainingBytes returns the bytes of memory that a node needs during local training.
 func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	needs, native := a.Strategy.Needs(), hasTrait(a, capability.Native)
-	// Each additional vector of the strategy counts twice, as floats and as integers. Each vector
-	// of state that the strategy keeps on the node counts five times, because it is copied as it is
-	// read, modified, encoded and encrypted.
+	// Count the model-sized vectors that the strategy needs. Each extra vector in an update
+	// (needs.Vectors) exists twice, as floats and as integers. Each vector that the node keeps
+	// between rounds (needs.Memory) exists five times, because it is copied as it is read,
+	// modified, encoded and encrypted.
 	copies := 2*needs.Vectors + 5*needs.Memory
 	bytes, frozen := s.model, 4*int64(a.Network.Frozen())
 	switch {
-	case native && s.trained > 0: // the trained parameters and their gradient
+	// choir trains this model itself. It needs a working copy of the trained parameters, their
+	// gradient, the optimiser's state and the layers' activations.
+	case native && s.trained > 0:
 		copies += 2 + optimiserState(a)
 		bytes += activationBytes(a)
-		if frozen > 0 { // the trainer copies the whole network, and keeps two extra vectors
+		// If some layers are frozen, training still allocates its buffers for the whole network. It
+		// also keeps two extra vectors of the size of the trained parameters.
+		if frozen > 0 {
 			bytes += int64(2+optimiserState(a))*frozen + 2*s.trained
 		}
-	case copies+needs.Scalars > 0: // an external trainer's parameters and its gradient correction
+	// Some strategies need two more vectors with an external trainer: one for the trainer's
+	// parameters, and one for the correction that is added to its gradients.
+	case copies+needs.Scalars > 0:
 		copies += 2
 	}
-	// DP-SGD also needs the gradient of one row or user, a float64 sum, int64 noise and the integer
+	// DP-SGD needs six more float32-sized copies of the parameters: one for the gradient of a
+	// single row or user, two for the float64 sum, two for the int64 noise, and one for the integer
 	// result.
 	if a.Privacy.Protect != "" {
 		copies, bytes = copies+6, bytes+3*frozen
 	}
-	if needs.Shared > 0 { // the server's state and its file
+	// Some strategies send the coordinator's state to the nodes along with the model. A node then
+	// holds both the downloaded file and the decoded state.
+	if needs.Shared > 0 {
 		bytes += 2 * s.state
 	}
 	return bytes + int64(copies)*s.trained
@@ -87,7 +104,8 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 
 // optimiserState is the number of values that an optimiser keeps for each parameter.
 func optimiserState(a *fedavg.Algorithm) int {
-	if _, gd := a.Strategy.(fedavg.FedSGD); gd { // FedSGD accumulates the gradients of all batches
+	// FedSGD needs one value per parameter to accumulate the gradients of all batches.
+	if _, gd := a.Strategy.(fedavg.FedSGD); gd {
 		return 1
 	}
 	switch a.Local.Optimiser.Kind {
@@ -128,18 +146,23 @@ type Plan struct {
 
 // Coordinator returns the bytes that the leader needs to run a job.
 func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
-	// A model may use counts in its first round and gradients in its second, so consider both
-	// rounds.
+	// Some models have the nodes send counts in the first round and gradients in the second. These
+	// updates differ in size, so use the larger one.
 	s, later := sizesOf(a, 1), sizesOf(a, 2)
 	s.update = max(s.update, later.update)
 	sum, frozen := 2*s.update, max(p.File-s.model, 0)
-	adding := 2 * sum // the sums of the previous batch and the next batch
+	// While the coordinator adds up updates, it holds two sums: one for the previous batch of
+	// updates and one for the next.
+	adding := 2 * sum
 	if mechanism.MasksOf(a.Privacy).On {
-		adding = 4*sum + s.update // a group's masked, unmasked and integer sums, and the total
+		// With secure aggregation, the coordinator holds a group's sum in three forms (masked,
+		// unmasked and converted to integers), and also the total over all groups.
+		adding = 4*sum + s.update
 	}
-	// The server step holds the sum and two model-sized objects at a time: the old model's file and
-	// the old model, then the old and new models, then the new model and its file. The server state
-	// and the shadow model (see package shadow) also exist twice.
+	// Estimate the memory for computing the next model from the sum of the updates. Besides the
+	// sum, two model-sized objects exist at a time: the old model's file and the old model, then
+	// the old and new models, then the new model and its file. There are also two copies of the
+	// strategy's state, and of the approximate model that nodes train from (see package shadow).
 	step := sum + 2*s.model + 2*s.state + 3*frozen + robustRuleBytes(a, s, p.Updates)
 	var variants int64
 	// Building the variants needs the model, a copy to prune, the sorted weight magnitudes, a
@@ -150,25 +173,31 @@ func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
 	return max(adding, step, variants)
 }
 
-// robustRuleBytes returns the additional bytes that the server step needs if it uses individual
-// updates rather than their mean.
+// robustRuleBytes returns the additional memory that a coordinator needs if it combines the nodes'
+// individual updates, as a robust aggregation rule does. It returns 0 if only their sum is needed.
 func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	needs := a.Strategy.Needs()
 	if !a.Each() {
 		return 0
 	}
-	bytes = int64(updates+1)*s.update + 2*s.update // every update, one payload and the float64 result
-	bytes += 2 << 20                               // a buffer with one block of every update
+	// The coordinator holds every update, the payload of one more, and the result. The result is in
+	// float64 and so is twice the size of an update.
+	bytes = int64(updates+1)*s.update + 2*s.update
+	// Add 2 MiB for a working buffer that holds the same block of values from every update.
+	bytes += 2 << 20
 	if needs.Each {
 		bytes += int64(updates) * s.trained
 	}
-	if needs.Public || a.Trusts() { // the coordinator also trains
+	// Some algorithms, such as FLTrust, also train a model on the coordinator.
+	if needs.Public || a.Trusts() {
 		bytes += trainingBytes(a, s) + s.update
 	}
-	if b, ok := a.Rule.(fedavg.Bucketing); ok { // the mean of each bucket
+	// Bucketing averages the updates in small groups first, and stores each group's mean.
+	if b, ok := a.Rule.(fedavg.Bucketing); ok {
 		bytes += int64(updates/max(b.Size, 1)+1) * s.update
 	}
-	if a.Rule != nil && a.Rule.Needs().Memory { // the previous result in float64
+	// Some rules keep the previous round's result, in float64.
+	if a.Rule != nil && a.Rule.Needs().Memory {
 		bytes += 2 * s.update
 	}
 	return bytes

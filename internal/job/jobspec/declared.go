@@ -12,45 +12,53 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Declared holds the properties that a job's model family and privacy protection declare. It can be
-// derived from a specification of any version without compiling a model, so the replicated state
-// machine may use it. Some methods take a specification, which must be the one that was passed to
-// Declare.
+// Declared holds the basic properties of a job that follow from its model family and its privacy
+// settings. Declare derives them from a job specification of any version without compiling a model,
+// so the replicated state machine may use them. Some methods take a specification, which must be
+// the one that was passed to Declare.
 //
 // The public method state.Job.Declared returns this type, so its exported names must not change.
 type Declared struct {
 	Family     capability.Part
 	Protection protection
-	Privacy    fedavg.Privacy // only Protect and Window are set
-	Terms      string         // the privacy settings as they appear in the job terms
+	// Privacy holds only the Protect and Window fields of the job's privacy settings.
+	Privacy fedavg.Privacy
+	Terms   string // the privacy settings as they appear in the job terms
 	// LeastEvaluated is the minimum number of nodes that must have evaluated at least one example
 	// before the sum of their evaluations is published.
 	LeastEvaluated int64
-	// NodesEvaluate is true if the quality gates compare variants on the nodes' rows, and Synthetic
-	// is true if they use synthetic rows. Both are false if the job has public validation rows.
+	// NodesEvaluate and Synthetic describe which rows the quality gates use to compare variants.
+	// NodesEvaluate is true for the nodes' own rows, and Synthetic is true for synthetic rows. Both
+	// are false if the job has public validation rows.
 	NodesEvaluate, Synthetic bool
 	Masks                    mechanism.Masks
-	// FixedGroups is true if a set of nodes whose sum has been unmasked must stay together for the
-	// rest of the job.
+	// FixedGroups is true if the job's secure aggregation groups must keep their members. Once a
+	// group's sum has been unmasked, the same nodes must be summed together for the rest of the
+	// job.
 	FixedGroups bool
 	// PaysAttempts is true if every attempt spends privacy budget, even one that fails.
 	PaysAttempts bool
 	Settings     string // settings for external trainers, as JSON; empty if there are none
 	Query        bool   // the job is a query and trains no model
 
-	deterministic bool   // a node's gradients depend only on the model and its rows
+	// deterministic is true if a node's gradients depend only on the model and the node's rows,
+	// without any randomness.
+	deterministic bool
 	period        uint64 // number of training rounds in each run of a recurring job
-	began         uint64 // see Since
+	// began is the number of the last round before the current run. It is set by Since.
+	began uint64
 }
 
-// Since returns a copy of the declaration for a run that starts after round number began.
+// Since returns a copy of d for one run of a recurring job. began is the number of the last round
+// before that run, and is used to identify the run's first round.
 func (d Declared) Since(began uint64) Declared {
 	d.began = began
 	return d
 }
 
-// protection holds the data fields of a mechanism.Kind. The replicated state must not contain
-// functions, so that states can be compared.
+// protection describes a job's differential privacy mechanism. It is a copy of mechanism.Kind
+// without the function fields. Functions cannot be compared, and it must be possible to compare two
+// replicated states.
 type protection struct {
 	Part         capability.Part
 	Noise, Start string
@@ -61,9 +69,9 @@ func protectionOf(p fedavg.Privacy) protection {
 	return protection{k.Part, k.Noise, k.Start}
 }
 
-// Declare derives the declaration from a specification. Settings that it cannot parse are treated
-// as a network without protection. It parses JSON, so prefer the cached state.Job.Declared or
-// Job.Declared where available.
+// Declare derives a job's basic properties from its specification. If it cannot parse the settings,
+// it assumes a neural network without privacy protection. It parses JSON on every call, so prefer
+// the cached state.Job.Declared or Job.Declared where available.
 func Declare(spec *choirv1.JobSpec) Declared {
 	var sections struct {
 		Architecture, Privacy, Settings json.RawMessage
@@ -73,7 +81,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	}
 	var a model.Architecture
 	var privacy mechanism.Privacy
-	_ = json.Unmarshal(spec.GetAlgorithm(), &sections) // Parse rejects malformed settings
+	// Errors are ignored here, because Parse is responsible for rejecting malformed settings.
+	_ = json.Unmarshal(spec.GetAlgorithm(), &sections)
 	if json.Unmarshal(sections.Architecture, &a) != nil {
 		a = model.Architecture{}
 	}
@@ -105,9 +114,9 @@ func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	return p
 }
 
-// Repeats reports whether nodes would send the same values if a round were repeated under a
-// different round number. Two masked sums of such a round would reveal the update of a node that is
-// missing from one of them.
+// Repeats reports whether nodes would send the same values again if a round were repeated under a
+// different round number. This matters for secure aggregation. If a node participated in only one
+// of the two rounds, the difference between their sums would reveal its update.
 func (d Declared) Repeats(kind choirv1.RoundKind, round uint64) bool {
 	return d.deterministic || d.sendsNoGradients(kind, round)
 }
@@ -122,14 +131,15 @@ func (d Declared) sendsNoGradients(kind choirv1.RoundKind, round uint64) bool {
 // Guarded reports whether the job uses secure aggregation or differential privacy.
 func (d Declared) Guarded() bool { return d.Masks.On || d.Privacy.Protects() }
 
-// NeedsSets reports whether the job's evaluations and statistics may only be summed over fixed sets
-// of nodes. This does not apply to a private job, which has no evaluations and spends privacy
-// budget on each of its statistics.
+// NeedsSets reports whether the job's evaluations and column statistics may only be summed over
+// fixed sets of nodes. This is true for masked jobs without differential privacy. A private job
+// needs no fixed sets, because it has no evaluations and spends privacy budget on every statistic
+// that it computes.
 func (d Declared) NeedsSets() bool { return d.Masks.On && !d.Privacy.Protects() }
 
-// WholeGroups reports whether each masking group of a round is exactly one of the job's fixed sets,
-// if the job has any. If it returns false, a group may contain several fixed sets, and only the
-// evaluations are summed per set.
+// WholeGroups applies to a masked job that has fixed sets of nodes. It reports whether each secure
+// aggregation group in the given round must be exactly one of those sets. If it returns false, a
+// group may contain several sets, and only the evaluations are summed separately for each set.
 func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 	return d.FixedGroups || d.sendsNoGradients(kind, round)
 }
@@ -137,18 +147,20 @@ func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 // Check returns an error for the first setting that requires a capability which the job's model
 // family or privacy protection lacks.
 func (d Declared) Check(settings ...capability.Part) error {
-	// Skip the protection's own requirements, which can be checked only against a compiled model.
+	// The privacy mechanism has requirements of its own, but they can be checked only against a
+	// compiled model, which is not available here. Clear them so that they are skipped.
 	d.Protection.Part.Needs = 0
 	return capability.Check(append(settings, d.Family, d.Protection.Part)...)
 }
 
-// WithoutSchema is the capability requirement for releasing a model whose inputs have no schema.
+// WithoutSchema is passed to a capability check when a job would release a model that has no
+// schema. The check succeeds only for a model with an external trainer.
 var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a schema",
 	Needs: capability.Trainer, Instead: "set schema to a schema file"}
 
-// Evaluated returns the capability requirements of the job settings that depend on evaluations,
-// such as canary and stop_early. state.Apply rejects jobs based on these requirements, so they must
-// never change.
+// Evaluated returns the capability requirements of the job settings that rely on evaluating models,
+// such as canary and stop_early. Pass the result to Check. Coordinators accept or reject jobs based
+// on these requirements when they replay the Raft log, so the requirements must never change.
 func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 	best := capability.Setting("release", ReleasesBest(spec), capability.Evaluations)
 	best.Name = "release: best"
