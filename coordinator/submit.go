@@ -29,7 +29,8 @@ func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, er
 	return bytes, nil
 }
 
-// SubmitJob commits a new job, which then starts automatically, or an update to an existing job.
+// SubmitJob commits a new job to the Raft log, after which the job starts automatically. If the
+// request contains an update, it submits new settings for an existing job instead.
 func (c operatorsService) SubmitJob(
 	ctx context.Context, req *choirv1.SubmitJobRequest,
 ) (*choirv1.SubmitJobReply, error) {
@@ -115,8 +116,9 @@ func (c *Coordinator) checkJob(
 	return needs, nil
 }
 
-// completeSubmission adds the fields that state.Apply needs to derive the job terms, and shrinks
-// the command to fit in a log entry if necessary.
+// completeSubmission fills in the fields of a SubmitJob command from which state.Apply derives the
+// job terms, such as the privacy costs. If the command is too large for a Raft log entry, it moves
+// the schema into a blob.
 func (c *Coordinator) completeSubmission(
 	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
 ) (err error) {
@@ -134,9 +136,9 @@ func (c *Coordinator) completeSubmission(
 	return c.offloadSchema(ctx, cmd)
 }
 
-// renewsByDefault reports whether a new job's terms should allow it to recompute its statistics.
-// Only recurring masked jobs need this permission in their terms; a private job never recomputes
-// statistics automatically.
+// renewsByDefault reports whether a new job's terms should permit later runs to collect new column
+// statistics. It is true only for recurring masked jobs without differential privacy. Unprotected
+// jobs do not need the permission, and private jobs never collect new statistics automatically.
 func renewsByDefault(spec *choirv1.JobSpec) bool {
 	return spec.EveryMs > 0 && len(spec.Schema) > 0 && jobspec.Declare(spec).NeedsSets()
 }

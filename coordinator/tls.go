@@ -20,8 +20,10 @@ type rootCache struct {
 	roots   seal.Lineage
 }
 
-// roots returns the root certificates that this coordinator trusts, which come from the state.
-// Until the state contains the root that certified this coordinator, only that root is trusted.
+// roots returns the root certificates that this coordinator trusts. They normally come from the
+// replicated state. That state may not yet contain the root that issued this coordinator's
+// certificate, for example just after joining. Until it does, the coordinator trusts only that one
+// root.
 func (c *Coordinator) roots() seal.Lineage {
 	s, own := c.replica.State(), c.certificates.Load().root
 	if t := c.trustedRoots.Load(); t != nil && bytes.Equal(t.present, s.Root) && t.own == own {
@@ -37,8 +39,8 @@ func (c *Coordinator) roots() seal.Lineage {
 	return t.roots
 }
 
-// lineageOf returns the current and earlier root certificates in s. It does not verify them again:
-// each was verified when it was applied, at the time given in its command.
+// lineageOf returns the federation's current and former root certificates. It does not verify them,
+// because state.Apply already verified each one when it was added.
 func lineageOf(s *state.State) (seal.Lineage, error) {
 	var certificates [][]byte
 	for _, r := range s.Roots {
@@ -95,10 +97,10 @@ func (c *Coordinator) identify(cs tls.ConnectionState) (seal.Identity, error) {
 	return c.callers.PeerIdentity(cs, c.roots(), c.deps.Now())
 }
 
-// identifyAndNote is like identify, but also counts a new gRPC connection from another coordinator
-// as a call. The leader uses these calls to decide whether to hand over leadership. Connections
-// count because the followers of a slow leader reconnect, and may time out before they can send a
-// real call.
+// identifyAndNote is like identify, but also records a new gRPC connection from another coordinator
+// as an incoming call. The leader monitors incoming calls to decide whether to hand over
+// leadership. New connections are included because the followers of a slow leader keep
+// reconnecting, and may time out before they can send an actual call.
 func (c *Coordinator) identifyAndNote(conn tls.ConnectionState) (seal.Identity, error) {
 	id, err := c.identify(conn)
 	if err == nil && id.Role == seal.RoleCoordinator && conn.NegotiatedProtocol == cluster.ProtoGRPC {

@@ -17,7 +17,8 @@ import (
 )
 
 // A job's traffic is the encoded size of the messages that nodes exchange with coordinators for its
-// rounds. It is counted in the interceptors, so a model is counted whichever message carries it.
+// rounds. It is measured in the gRPC interceptors, which see every message. A model download is
+// therefore included regardless of which call delivers it.
 
 // countCall adds a node's unary call to its job's traffic. reply is nil if the call failed.
 func (c *Coordinator) countCall(ctx context.Context, req, reply any) {
@@ -28,8 +29,8 @@ func (c *Coordinator) countCall(ctx context.Context, req, reply any) {
 	}
 }
 
-// countStream wraps a stream that a node has opened, so that its messages are counted. It returns
-// other streams unchanged.
+// countStream wraps a gRPC stream so that the sizes of its messages are added to a job's traffic.
+// If the caller is not a node, it returns the stream unchanged.
 func (c *Coordinator) countStream(s grpc.ServerStream) grpc.ServerStream {
 	if caller(s.Context()).Role != seal.RoleNode {
 		return s
@@ -37,13 +38,17 @@ func (c *Coordinator) countStream(s grpc.ServerStream) grpc.ServerStream {
 	return &countedStream{ServerStream: s, coordinator: c}
 }
 
-// countedStream adds a stream's messages to the traffic of the job to which the first request
-// refers.
+// countedStream adds the sizes of a gRPC stream's messages to a job's traffic. The stream's first
+// request determines the job.
 type countedStream struct {
 	grpc.ServerStream
 	coordinator *Coordinator
-	begun       bool                          // accessed only by RecvMsg
-	counter     atomic.Pointer[meter.Counter] // SendMsg and RecvMsg may run concurrently
+	// begun is true once the first request has arrived. It needs no lock, because only RecvMsg uses
+	// it.
+	begun bool
+	// counter is the job's traffic counter. It is atomic because SendMsg and RecvMsg may run
+	// concurrently.
+	counter atomic.Pointer[meter.Counter]
 }
 
 func (s *countedStream) RecvMsg(m any) error {
@@ -93,9 +98,10 @@ func (c *Coordinator) jobOf(message any, node string) string {
 	return ""
 }
 
-// jobOfBlob returns the job whose latest round has invited the node and references the blob. If
-// several jobs match, it prefers a job that is still waiting for the node's update, and then the
-// first in name order.
+// jobOfBlob returns the job for which a node is downloading a blob, so that the download counts
+// toward that job's traffic. The job's latest round must have invited the node and must use the
+// blob. If several jobs match, it prefers one that is still waiting for the node's update.
+// Remaining ties are broken by name.
 func jobOfBlob(s *state.State, id state.Digest, node string) (job string) {
 	lacks := false
 	for name, j := range s.Jobs {
@@ -116,9 +122,10 @@ func jobOfBlob(s *state.State, id state.Digest, node string) (job string) {
 	return job
 }
 
-// meteredPeers queries the other coordinators about nodes, and records the traffic counters in
-// their replies. The leader makes this query before each round anyway, so the counters need no
-// extra call.
+// meteredPeers wraps the call in which the leader asks the other coordinators which nodes are
+// online. The replies also carry each coordinator's traffic counters, which meteredPeers records.
+// The leader makes this call before each round anyway, so collecting the counters needs no extra
+// call.
 type meteredPeers struct{ *Coordinator }
 
 func (p meteredPeers) AskResponsive(

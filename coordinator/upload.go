@@ -16,7 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Upload receives one update, and responds once the log has determined the update's outcome.
+// Upload receives one update from a node. It responds once the replicated state shows whether the
+// update was accepted.
 func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	node := caller(stream.Context()).Name
 	defer c.presence.BeginCall(node)()
@@ -77,8 +78,8 @@ func (c nodesService) canDecrypt(s *state.State, key attempt.ID) bool {
 	return r == nil || c.rounds.CanDecrypt(s, r)
 }
 
-// conflicts reports whether the attempt has already counted a different update from the node, and
-// no incident has been recorded for that yet.
+// conflicts reports whether a node is sending a second, different update for an attempt that has
+// already accepted one from it. It returns false if this has already been recorded as an incident.
 func conflicts(s *state.State, key attempt.ID, node string, digest state.Digest) bool {
 	r := key.In(s)
 	if r == nil || r.Incidents[node] == audit.ReasonEquivocation {
@@ -88,7 +89,8 @@ func conflicts(s *state.State, key attempt.ID, node string, digest state.Digest)
 	return counted && a.Update != digest
 }
 
-// awaitOutcome waits for the outcome of an update that this coordinator has added to a batch.
+// awaitOutcome waits until the replicated state shows whether an update was accepted. It is called
+// after this coordinator has queued the update in a batch for the Raft log.
 func (c nodesService) awaitOutcome(
 	ctx context.Context, key attempt.ID, node string, update state.Digest, dropped <-chan struct{},
 ) (*choirv1.Outcome, error) {

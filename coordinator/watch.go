@@ -8,9 +8,10 @@ import (
 	"choir.example/internal/rpc"
 )
 
-// watch follows the applied state. It reports changes to the Observer, and frees resources that
-// finished rounds no longer need. Events are reported in log order as far as that can be
-// reconstructed by comparing two states.
+// watch runs until ctx is done, and reacts to each change of the replicated state. It reports the
+// changes to the Observer, and frees the resources of finished rounds. It finds changes by
+// comparing two states, which may be several commands apart, so events are only approximately in
+// log order.
 func (c *Coordinator) watch(ctx context.Context) {
 	seen := c.replica.State()
 	for {
@@ -29,7 +30,8 @@ func (c *Coordinator) watch(ctx context.Context) {
 	}
 }
 
-// report compares two states of the same log and reports the changes to jobs and releases.
+// report compares an earlier and a later version of the replicated state, and notifies the Observer
+// of the changes to jobs and releases.
 func (c *Coordinator) report(old, now *state.State) {
 	for name, j := range now.Jobs {
 		if was := old.Jobs[name]; was != j {
@@ -61,8 +63,9 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	}
 }
 
-// retainedRounds returns the rounds of an earlier version of a job (was), without those that the
-// current version (now) has dropped from its history. The earlier version may be nil.
+// retainedRounds returns the rounds in an earlier version of a job (was), omitting the old rounds
+// that the current version (now) has removed. The indexes in the result therefore match those of
+// now.Rounds. The earlier version may be nil.
 func retainedRounds(was, now *state.Job) []*state.Round {
 	if was == nil {
 		return nil
@@ -116,7 +119,9 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	}
 	defer c.rounds.Openings.Forget(job)
 	if r.Phase == state.PhaseClosed && r.Opened > c.freshness.firstFreshState().Index {
-		// The opening time is known only for rounds that opened after this coordinator caught up.
+		// Measure the duration only if the round opened after this coordinator had caught up with
+		// the Raft log. For an earlier round, the coordinator did not observe the real opening
+		// time.
 		took := c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At)
 		c.metrics.roundSeconds.WithLabelValues(rpc.KindName(r.Kind)).Set(took.Seconds())
 	}
@@ -127,8 +132,9 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	}
 }
 
-// endedSinceStart reports whether a round ended after this coordinator first caught up. Rounds that
-// ended earlier are replayed from the log at every start.
+// endedSinceStart reports whether a round ended after this coordinator had started and caught up
+// with the Raft log. Earlier rounds are replayed at every start, and must not be counted in the
+// metrics again.
 func (c *Coordinator) endedSinceStart(r *state.Round) bool {
 	start := c.freshness.firstFreshState()
 	return start != nil && r.Ended > start.Index

@@ -10,18 +10,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// In a round that sums gradients, groups stay large so that they tolerate dropouts. The job's fixed
-// sets are subsets of the groups, and only the evaluations are summed per fixed set.
+// A fixed set is a list of nodes whose masked evaluations are always summed together. In a round
+// that sums gradients, the secure aggregation groups stay large so that they tolerate dropouts.
+// Each group may then contain several fixed sets. The gradients are summed per group, and the
+// evaluations are summed per fixed set.
 
-// Apart reports whether a round's evaluations are summed separately, over fixed sets within its
-// groups. m may be nil.
+// Apart reports whether a masked round sums its evaluations per fixed set of nodes, while it sums
+// its gradients per secure aggregation group. m may be nil.
 func (m *Masks) Apart() bool { return m != nil && m.Grouping > 0 && !m.Whole }
 
 // SmallestSet returns the minimum number of nodes in one of the job's fixed sets.
 func (j *Job) SmallestSet() int { return max(secagg.MinGroup, j.Declared().Masks.LeastSum()) }
 
-// beginSets enables fixed sets for the job, starting with the opening round, if the command
-// requests them.
+// beginSets handles an OpenRound command that turns on fixed sets. The job then uses fixed sets in
+// this round and all later ones. It does nothing if the command does not request them.
 func (j *Job) beginSets(c *choirv1.OpenRound) error {
 	if !c.Sets {
 		return nil
@@ -45,8 +47,8 @@ func setsWithin(sets []uint64, members uint64) (within []uint64) {
 	return within
 }
 
-// countSets validates the per-set evaluations in a CloseRound command and adds their sets to the
-// audit record.
+// countSets validates the evaluations that a CloseRound command reports for each fixed set. It adds
+// those fixed sets to the round's audit record.
 func (m maskedRules) countSets(c *choirv1.CloseRound, record *audit.GroupsCounted) error {
 	own := m.r.Masks
 	if own.Grouping == 0 && len(c.Sets) == 0 {
@@ -75,7 +77,8 @@ func (m maskedRules) countSets(c *choirv1.CloseRound, record *audit.GroupsCounte
 	return nil
 }
 
-// wholeSets returns the fixed sets of a group in which every member is a survivor.
+// wholeSets returns the complete fixed sets within a group, as bitmasks. A set is complete if the
+// updates of all its members were accepted.
 func (m *Masks) wholeSets(group int) []uint64 {
 	g := &m.Groups[group]
 	if m.Whole {
@@ -84,19 +87,23 @@ func (m *Masks) wholeSets(group int) []uint64 {
 	return setsWithin(g.Sets, g.Survivors)
 }
 
-// regroup dissolves a job's fixed sets at an operator's request, as soon as the job has no open
-// round. It cancels an officer's approval, because subtracting sums over the new sets from sums
-// over the old ones can reveal the values of individual nodes.
+// regroup handles an operator's request to dissolve a job's fixed sets, so that the job can form
+// new ones. If a round is open, the sets are dissolved when that round ends. The job loses its
+// officer's approval, because subtracting sums over the new sets from sums over the old sets can
+// reveal the values of individual nodes.
 //
-// The same command confirms an unmasked job's switch to secure aggregation. That switch is in
-// effect a regrouping, because each node has so far reported as a set of one.
+// An operator also uses this command to confirm that an unmasked job may switch to secure
+// aggregation. That switch has the same risk, because the coordinators have already seen each
+// node's individual values.
 func (t *transition) regroup(j *Job) error {
 	switches := j.Update.AwaitsRegrouping()
 	switch {
 	case j.Regroups > 0:
 		return nil
 	case switches:
-	case j.Grouping == 0 && len(j.Fixed) == 0: // Grouping > 0 suffices: a restore may lose Fixed
+	// The job has never used fixed sets. An empty Fixed alone would not show this, because a
+	// restore from backup may lose the sets while Grouping stays above 0.
+	case j.Grouping == 0 && len(j.Fixed) == 0:
 		return fmt.Errorf("regroup job %s: %w: the job has no fixed sets", j.Name, ErrState)
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: ActionRegroup, Spec: sha256.Sum256(j.Spec)})
@@ -108,7 +115,9 @@ func (t *transition) regroup(j *Job) error {
 	}
 	j.Regroups = t.Log.Size() - 1
 	j.regroupIfRequested()
-	if j.Regroups == 0 { // regrouped now; copy the sets of the job's table
+	// If no round was open, the old sets have just been dissolved. The job then copies the fixed
+	// sets that other jobs have formed on the same table.
+	if j.Regroups == 0 {
 		t.inheritSets(j)
 	}
 	return nil

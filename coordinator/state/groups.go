@@ -9,40 +9,47 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Masks holds the secure aggregation state of a masked round. The round's Phase is open during the
-// first three steps: keys, shares and input.
+// Masks holds the secure aggregation state of a masked round. In the round's first three steps,
+// nodes send their keys, their secret shares and their masked updates. Round.Phase is PhaseOpen
+// throughout these steps.
 type Masks struct {
-	Step choirv1.Step // current step; kept after the round has ended
-	// Unit is a power of two that no node's weight in the round exceeds. See secagg.Group.
+	// Step is the current step of the secure aggregation protocol. It keeps its last value after
+	// the round has ended.
+	Step choirv1.Step
+	// Unit is an upper bound on the aggregation weight of each node in the round. It is a power of
+	// two. See secagg.Group.
 	Unit int64 `json:",omitempty"`
-	// Keys, Shares and Confirmations are the blobs that hold the members' signed keys, their
-	// encrypted shares and the survivors' signatures.
+	// Keys is the blob of the group members' signed public keys. Shares is the blob of their
+	// encrypted secret shares. Confirmations is the blob of the signatures that the survivors sent
+	// before unmasking.
 	Keys, Shares, Confirmations Digest  `json:",omitzero"`
 	Groups                      []Group `json:",omitempty"`
 
-	// Grouping is the value of Job.Grouping when the round opened. It is 0 if the round uses no
-	// fixed sets. In a round that uses them, Whole is true if each group is exactly one fixed set,
-	// and false if each group lists its fixed sets in Group.Sets.
+	// Grouping identifies the fixed sets that the round uses: it is the value of Job.Grouping when
+	// the round opened, or 0 if the round uses none. Whole is true if each secure aggregation group
+	// is exactly one fixed set. Otherwise, Group.Sets lists the fixed sets within each group.
 	Grouping uint64 `json:",omitempty"`
 	Whole    bool   `json:",omitempty"`
-	// Blind is true if the round closed without an evaluation because too few fixed sets provided
-	// one.
+	// Blind is true if the round closed without any metrics for the model, because too few fixed
+	// sets of nodes sent an evaluation.
 	Blind bool `json:",omitempty"`
 
-	// Repeats is true if the nodes would send the same values again in another round. If such a
-	// round is void, the run fails instead of continuing with a new round.
+	// Repeats is true if nodes would send exactly the same values in another round, as they do for
+	// statistics. Two sums of the same values could expose a node that is missing from one sum. If
+	// such a round is void, the run therefore fails instead of continuing with a new round.
 	Repeats bool `json:",omitempty"`
-	// Void is true if the round was abandoned and its number cannot be used again. Skipped is true
-	// if the round is void because the federation was restored from a backup, and nodes had already
-	// unmasked a round with this number.
+	// Void is true if the round was abandoned after nodes may have unmasked its sum. Its number
+	// must not be used again. Skipped marks one kind of void round: the federation was restored
+	// from a backup, and nodes had already unmasked a round with this number before the restore.
 	Void, Skipped bool `json:",omitempty"`
 	// Wrapped is true if the round is void because a group's sum overflowed its modulus.
 	Wrapped bool `json:",omitempty"`
 	// Time is the leader's clock when the round opened, in Unix milliseconds.
 	Time int64 `json:",omitempty"`
 
-	// Ahead is the blob of the keys that the cohort has prepared for the next round. AheadAt is the
-	// leader's clock at that time.
+	// Ahead is the blob of the public keys that the nodes have announced in advance for the next
+	// round, which can then skip its key exchange. AheadAt is the leader's clock when these keys
+	// were prepared.
 	Ahead   Digest `json:",omitzero"`
 	AheadAt int64  `json:",omitempty"`
 	// Adopted is true if this round uses keys that were prepared during the previous round (see
@@ -52,28 +59,40 @@ type Masks struct {
 
 // Group is a set of nodes whose masks cancel in their sum.
 type Group struct {
-	Members []string `json:",omitempty"` // sorted; dropped after KeepRounds
+	// Members holds the sorted node names. It is cleared once the round is more than KeepRounds
+	// rounds old.
+	Members []string `json:",omitempty"`
 	Size    uint32   // number of members
 
-	Threshold, HideAmong, Colluders uint32 // see audit.GroupTerms
+	// Threshold is the number of members needed to unmask the sum. HideAmong is the minimum number
+	// of honest nodes in the sum. Colluders is the number of members that may collude with
+	// malicious coordinators.
+	Threshold, HideAmong, Colluders uint32
 	// Sharers is the set of members that have shared their secrets, and Survivors the set of
 	// members whose update was accepted. Both are bitmasks in which bit i is Members[i].
 	Sharers, Survivors uint64
-	// Sets holds the fixed sets within the group, as bitmasks. From the input step on, it holds
-	// only the sets in which every member is a sharer.
+	// Sets holds the fixed sets within the group, as bitmasks over Members. When the members have
+	// distributed their secret shares, any set with a member that failed to do so is removed.
 	Sets []uint64 `json:",omitempty"`
 
 	// Heaviest is the member that can contribute the largest fraction of the sum, and SharePPM is
 	// that fraction in millionths. Both are for display only.
 	Heaviest string `json:",omitempty"`
 	SharePPM uint32 `json:",omitempty"`
-	// HeaviestAt is the index of Heaviest in Members. It is kept after Members is dropped.
+	// HeaviestAt is the index in Members of the node named by Heaviest. It is kept when the member
+	// names of an old round are removed from the state.
 	HeaviestAt int `json:",omitempty"`
 
-	Viable    bool `json:",omitempty"` // has enough survivors, and they satisfy Job.Whole
-	Confirmed bool `json:",omitempty"` // was charged, and may be unmasked
-	Counted   bool `json:",omitempty"` // is included in the sum of the closed round
-	Failed    bool `json:",omitempty"` // its sum failed the integrity check
+	// Viable is true if the group's sum can be unmasked: at least Threshold updates were accepted.
+	// If the group is a fixed set, all its members' updates are needed.
+	Viable bool `json:",omitempty"`
+	// Confirmed is true once the group's sum may be unmasked. From then on, the round counts
+	// against the budgets of the group's survivors.
+	Confirmed bool `json:",omitempty"`
+	// Counted is true if the round has closed and its result includes this group's sum.
+	Counted bool `json:",omitempty"`
+	// Failed is true if the group's unmasked sum failed the integrity check.
+	Failed bool `json:",omitempty"`
 }
 
 // Names returns the sorted names of the members whose bits are in set.
@@ -104,11 +123,13 @@ func (m *Masks) Place(node string) (group, member int, ok bool) {
 type Totals struct {
 	Groups, GroupsCounted       uint32
 	Members, Sharers, Survivors uint32
-	Viable, Confirmed, Counted  uint32 // survivors in the groups whose flag of this name is set
+	// Viable, Confirmed and Counted each count the accepted updates in certain groups. For example,
+	// Viable covers the groups for which Group.Viable is true.
+	Viable, Confirmed, Counted uint32
 }
 
-// Totals returns the round's counts of groups and nodes. It works even after the round's details
-// have been dropped. m may be nil.
+// Totals returns the round's counts of groups and nodes. It also works for an old round whose
+// member names have been removed from the state. m may be nil.
 func (m *Masks) Totals() (t Totals) {
 	if m == nil {
 		return t
@@ -151,9 +172,10 @@ func isBitmap(b []byte, n int) bool {
 
 func bit(b []byte, i int) bool { return b[i/8]>>(i%8)&1 == 1 }
 
-// Counts reports whether the round is closed and the node's update is included in its sum. A masked
-// round may accept an update but exclude its group from the sum. Counts returns false once the
-// round's details have been dropped.
+// Counts reports whether the round is closed and its sum includes the node's update. An accepted
+// update is not always included, because a masked round may exclude the node's whole group. Counts
+// always returns false for an old round whose list of accepted updates has been removed from the
+// state.
 func (r *Round) Counts(node string) bool {
 	if _, accepted := r.Accepted[node]; !accepted || r.Phase != PhaseClosed {
 		return false
@@ -162,8 +184,8 @@ func (r *Round) Counts(node string) bool {
 	return !grouped || r.Masks.Groups[g].Counted
 }
 
-// Wants reports whether an open round still includes the node. The node must be invited and, in a
-// masked round, must not have dropped out at an earlier step.
+// Wants reports whether a node is still a participant in an open round. The node must have been
+// invited. In a masked round, it must also have completed all earlier steps of secure aggregation.
 func (r *Round) Wants(node string) bool {
 	if r.Phase != PhaseOpen {
 		return false
@@ -185,7 +207,8 @@ func (m *Masks) edit() *Masks {
 	return &own
 }
 
-// compact returns a copy of m without node names and blobs, but with the counts. m may be nil.
+// compact returns a smaller copy of m for storing with an old round. The copy keeps the counts but
+// omits the node names and blob digests. m may be nil.
 func (m *Masks) compact() *Masks {
 	if m = m.edit(); m != nil {
 		m.Keys, m.Shares, m.Confirmations, m.Time = Digest{}, Digest{}, Digest{}, 0
@@ -197,8 +220,8 @@ func (m *Masks) compact() *Masks {
 	return m
 }
 
-// checkGroups rejects a round in a snapshot if Apply could not have produced its groups. The round
-// must still have its details.
+// checkGroups validates the secure aggregation groups of a round that was read from a snapshot. It
+// must not be called for an old round whose node lists have been removed.
 func (r *Round) checkGroups() error {
 	if r.Masks == nil {
 		return nil

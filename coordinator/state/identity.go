@@ -23,7 +23,8 @@ const (
 // MaxUses is the maximum number of nodes that one token admits.
 const MaxUses = 100_000
 
-// Maximum lengths of stored texts. A hybrid ML-KEM-768 recipient has about 2,000 characters.
+// Maximum lengths of texts stored in the state. maxRecipient limits a coordinator's encoded public
+// encryption key. A hybrid ML-KEM-768 key has about 2,000 characters.
 const (
 	maxText      = 255
 	maxRecipient = 4096
@@ -41,7 +42,8 @@ func CheckName(kind, name string) error {
 // Fit is like [CheckName], but its error does not start with a kind.
 func Fit(name string) error { return setting.CheckName(name) }
 
-// genesis creates the federation. It succeeds only once.
+// genesis applies the first command in the log, which creates the federation. It returns an error
+// if the federation already exists.
 func (t *transition) genesis(c *choirv1.Genesis) error {
 	if t.Cluster != "" {
 		return fmt.Errorf("federation %s %w", t.Cluster, ErrExists)
@@ -83,8 +85,9 @@ func (t *transition) genesis(c *choirv1.Genesis) error {
 	return nil
 }
 
-// announceEpoch replaces a coordinator's public epoch key. It does not verify the key: the gRPC
-// service has authenticated the proposer, and every node checks the signature before using the key.
+// announceEpoch stores a coordinator's new epoch key. It does not need to verify the key's
+// signature. The gRPC service has already authenticated the coordinator that sent the key, and
+// every node verifies the signature before using the key.
 func (t *transition) announceEpoch(c *choirv1.AnnounceEpoch) error {
 	k := c.GetKey()
 	i := slices.IndexFunc(t.Coordinators,
@@ -103,7 +106,7 @@ func (t *transition) announceEpoch(c *choirv1.AnnounceEpoch) error {
 	old := t.Coordinators[i].Epoch
 	if k.Epoch == old.Epoch && k.Recipient == old.Recipient &&
 		bytes.Equal(k.Signature, old.Signature) {
-		return nil // already announced
+		return nil // the same epoch key is already stored
 	}
 	if k.Epoch <= old.Epoch {
 		return fmt.Errorf("epoch %d of %s is not later than its current epoch %d",
@@ -121,9 +124,12 @@ func (t *transition) announceEpoch(c *choirv1.AnnounceEpoch) error {
 	return nil
 }
 
-// enrol adds a node and binds the token to the node's key. A node may repeat the request with the
-// same key until the token expires; a request with another key is recorded as an incident. A node
-// whose certificate is too old to renew can enrol again with its old key and a new token.
+// enrol adds a node to the federation and binds the enrolment token to the node's key. The node may
+// repeat its request until the token expires. Reusing a single-use token with another key is
+// recorded as an incident.
+//
+// If a node's certificate is too old to renew, the node can enrol again with its old key and a new
+// token.
 func (t *transition) enrol(c *choirv1.Enrol) error {
 	if err := cmp.Or(CheckName("node", c.Name), checkTime(c.TimeMs)); err != nil {
 		return err
@@ -140,7 +146,7 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 		if t.Nodes[c.Name].Revoked {
 			return fmt.Errorf("%w: node %s was revoked", ErrToken, c.Name)
 		}
-		return nil // already enrolled
+		return nil // the node has already enrolled with this token
 	}
 	old, again := t.Nodes[c.Name]
 	if again && (old.Revoked || !bytes.Equal(old.Key, c.PublicKey)) {
@@ -153,7 +159,8 @@ func (t *transition) enrol(c *choirv1.Enrol) error {
 	}
 	token := t.Tokens[c.TokenId]
 	t.Nodes = maps.Clone(t.Nodes)
-	// an existing node keeps its Spent
+	// If the node is enrolling again, its other fields stay unchanged. In particular, it does not
+	// get back the budget that it has spent.
 	old.Key, old.Token, old.Labels = c.PublicKey, c.TokenId, token.Labels
 	t.Nodes[c.Name] = old
 	if !again {
@@ -189,8 +196,8 @@ func (t *transition) revokeNode(c *choirv1.RevokeNode) error {
 	return nil
 }
 
-// revokePerson revokes a person's certificate by its fingerprint. The state does not need the
-// certificate itself, because only its holder ever presents it.
+// revokePerson revokes a person's certificate. Only the fingerprint is required, because the state
+// does not store people's certificates: each person presents their own when they connect.
 func (t *transition) revokePerson(c *choirv1.RevokePerson) error {
 	fingerprint, err := digest("fingerprint", c.Fingerprint)
 	if err != nil {

@@ -9,9 +9,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// recordIncident records the first rejection of a node in an attempt, and counts the rejected
-// nodes. A more serious incident, such as two different signed updates, is recorded even if the
-// node already has one.
+// recordIncident records in the audit log that a node misbehaved or was rejected in an attempt, and
+// updates the attempt's count of such nodes. Normally only a node's first incident in an attempt is
+// recorded. A later incident is recorded too if it is more serious, such as sending two different
+// signed updates.
 func (t *transition) recordIncident(c *choirv1.RecordIncident) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen, PhaseCut, PhaseCharged, PhaseClosed, PhaseAbandoned)
 	if err != nil {

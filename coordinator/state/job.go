@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Job states. A paused job opens no rounds until it is resumed. A job that has ended may be
-// continued.
+// Values of Job.State. A paused job opens no rounds until it is resumed. An operator can restart a
+// stopped, finished or failed job with choir job continue.
 const (
 	JobRunning  = "running"
 	JobPaused   = "paused"
@@ -39,103 +39,143 @@ type Job struct {
 	Reason     string
 	Trained    uint64 // number of the last closed training round
 	Model      Digest // blob of the current global model
-	Statistics Digest // blob of the federated statistics
+	Statistics Digest // blob of the column statistics over all nodes
 	Release    uint64 // version of the job's last release, published or not; 0 if none
 	Rounds     []*Round
-	Stopping   bool `json:",omitempty"` // the job stops when its open round ends
+	// Stopping is true if the job was told to stop during a round. It stops when that round ends.
+	Stopping bool `json:",omitempty"`
 
-	Dropped int `json:",omitempty"` // number of old attempts removed from Rounds
+	// Dropped is the number of old attempts that were removed from Rounds to limit the size of the
+	// state.
+	Dropped int `json:",omitempty"`
 
 	// Strategy is the blob of the strategy's state after the last closed training round.
 	Strategy Digest `json:",omitzero"`
-	Best     Best   `json:",omitzero"` // set only if the job tracks its best round
-	// Steps holds the adaptive codec's quantisation step sizes for the next training round. It is
-	// empty until a round has set them.
+	// Best describes the best model that the training rounds have produced so far. It is zero if
+	// the job does not compare its rounds.
+	Best Best `json:",omitzero"`
+	// Steps holds the spacings of the quantisation grid for the next training round. It is used by
+	// the adaptive codec, which adjusts the grid from round to round. It is empty until a round has
+	// computed the spacings.
 	Steps []int32 `json:",omitempty"`
 	// Wakes is the time of an idle job's next run, in Unix milliseconds. It is 0 if the job is not
 	// idle.
-	Wakes  int64  `json:",omitempty"`
-	Served Digest `json:",omitzero"` // released model that this run must beat
-	// From is the starting model of this run, if that was derived from another job's release.
+	Wakes int64 `json:",omitempty"`
+	// Served is the blob of the model that nodes currently serve. The run's new model is released
+	// only if it is better.
+	Served Digest `json:",omitzero"`
+	// From is the blob of the model that the current run started from. It is set only if that model
+	// was derived from another job's release.
 	From Digest `json:",omitzero"`
-	// Replaces is the version of a served release that the job cannot be compared with, for example
-	// because it has another schema. The job does not have to beat that release.
+	// Replaces is set if the job's model cannot be compared with the release that nodes serve, for
+	// example because their schemas differ. It holds the version of that release. The job may
+	// replace this release without having better metrics.
 	Replaces uint64 `json:",omitempty"`
 	// Early is the number of the last training round if training stopped early, and 0 otherwise.
 	Early uint64 `json:",omitempty"`
 	// Keep is the number of past training rounds whose models are kept. It is 0, meaning all, for
 	// jobs that predate this setting.
 	Keep uint32 `json:",omitempty"`
-	// Forgiven is the number of attempts at the current round that do not count toward
-	// max_attempts: attempts made before the job was continued, and attempts that invited a node
-	// whose budget was spent.
+	// Forgiven is the number of attempts at the current round that do not count toward the
+	// max_attempts limit. For example, an attempt is exempt if it invited a node whose privacy
+	// budget was spent. Attempts are also exempt if they were made before an operator continued the
+	// job.
 	Forgiven uint32 `json:",omitempty"`
 
 	// Past is the highest attempt number that nodes may have seen before the federation was
 	// restored from a backup. New attempts get higher numbers.
 	Past uint32 `json:",omitempty"`
 
-	Terms    Digest       `json:",omitzero"`  // digest of the job's audit.JobTerms
-	Approved string       `json:",omitempty"` // officer whose approval is in force
-	Halted   string       `json:",omitempty"` // who halted the job and why; cleared by an approval
-	Limits   audit.Limits `json:",omitzero"`  // limits of the last approval
-	Renews   bool         `json:",omitempty"` // the terms allow collecting statistics again
+	// Terms is the digest of the job terms, the privacy settings that an officer approves.
+	Terms Digest `json:",omitzero"`
+	// Approved is the name of the officer who approved the job. It is empty if no approval is in
+	// force.
+	Approved string `json:",omitempty"`
+	// Halted describes which officer halted the job and why. It is cleared when an officer approves
+	// the job again.
+	Halted string `json:",omitempty"`
+	// Limits holds the restrictions of the officer's last approval, such as its expiry date.
+	Limits audit.Limits `json:",omitzero"`
+	// Renews is true if the job terms allow a later run to collect new column statistics.
+	Renews bool `json:",omitempty"`
 
 	// Table identifies the rows that the job reads, as a key of State.Tables. It is empty for
 	// queries and before protocol version 5.
 	Table string `json:",omitempty"`
-	// PrivateOnly is true if the job neither starts from nor is compared with a non-private
-	// release. See State.AvoidsPlain.
+	// PrivateOnly is true if this differentially private job ignores releases that were trained
+	// without differential privacy. It neither starts from such a release nor has to beat it. See
+	// State.AvoidsPlain.
 	PrivateOnly bool `json:",omitempty"`
 	// PausedForProtection is true if the job was last paused automatically, because its job file
 	// requires stronger privacy protection than the job has.
 	PausedForProtection bool `json:",omitempty"`
 
-	Shadow Shadow `json:",omitzero"` // rounded copy of Model that nodes train from
+	// Shadow is a rounded copy of Model. Nodes train from this copy, because they can update it by
+	// downloading small patches.
+	Shadow Shadow `json:",omitzero"`
 
-	// Asked is set only for a query, and is the Raft index at which it was submitted. Statistics is
-	// then the blob of the query's result.
+	// Asked is nonzero only if the job is a query, which computes aggregates instead of training.
+	// It is the Raft index at which the query was submitted. A query stores the blob of its result
+	// in Statistics.
 	Asked uint64 `json:",omitempty"`
 
 	// The following fields apply to masked jobs.
-	Fixed [][]string `json:",omitempty"` // the sorted members of each fixed set; see Whole
+	// Fixed lists the job's fixed sets, each as sorted node names. See [Job.Whole].
+	Fixed [][]string `json:",omitempty"`
 	// Grouping identifies the current division of the nodes into fixed sets. It is 0 until the job
-	// first uses fixed sets, and then 1. Each regrouping sets it to the index of the regrouping's
-	// audit record.
+	// first uses fixed sets, and then 1. When an operator dissolves the sets with choir job
+	// regroup, it becomes the index of that command's audit record.
 	Grouping uint64 `json:",omitempty"`
-	// Regroups is the value that Grouping will get when the open round ends. It is 0 if no
-	// regrouping is pending.
+	// Regroups is nonzero if an operator has asked to dissolve the job's fixed sets during an open
+	// round. When the round ends, the sets are dissolved and Grouping is set to this value.
 	Regroups uint64 `json:",omitempty"`
-	// Former holds the fixed sets from before the last regrouping. They are formed again where
-	// possible.
+	// Former holds the fixed sets that an operator last dissolved with choir job regroup. Where
+	// possible, the job puts the same nodes together again in its new sets.
 	Former [][]string `json:",omitempty"`
 
-	Voided uint64 `json:",omitempty"` // last round that was void or abandoned by a failed run
-	Voids  uint32 `json:",omitempty"` // consecutive void rounds, limited by max_attempts
-	// Unjudged is true if a training round has closed since the last evaluation or release.
-	Unjudged bool   `json:",omitempty"`
-	Final    string `json:",omitempty"` // why the job cannot be continued, and what to do
-	// Broken lists the nodes that have corrupted a masked sum, sorted. They are not invited until
-	// the job is continued.
+	// Voided is the number of the last round that must not be attempted again. Either the round is
+	// void, or it was abandoned when its run failed.
+	Voided uint64 `json:",omitempty"`
+	// Voids counts consecutive void rounds. The run fails when the count reaches max_attempts.
+	Voids uint32 `json:",omitempty"`
+	// Unjudged is true if a masked job has a newly trained model that has not been evaluated or
+	// released yet.
+	Unjudged bool `json:",omitempty"`
+	// Final is set if the job has ended permanently and cannot be continued. It gives the reason
+	// and tells the user what to do.
+	Final string `json:",omitempty"`
+	// Broken holds the sorted names of the nodes that have corrupted a masked sum. The job does not
+	// invite these nodes again until an operator runs choir job continue.
 	Broken []string `json:",omitempty"`
 
-	Onward int    `json:",omitempty"` // consecutive runs that started from an unreleased model
+	// Onward counts the consecutive runs that continued from the previous run's model although that
+	// model was not released. See State.keepsUnreleasedModel.
+	Onward int    `json:",omitempty"`
 	Ending Ending `json:",omitzero"`
 
-	Plan   review.Plan    `json:",omitzero"`  // plan of the current or most recent run
-	Review *review.Review `json:",omitempty"` // from the last evaluation round; may be nil
+	// Plan describes how the current or most recent run trains, for example on which rows.
+	Plan review.Plan `json:",omitzero"`
+	// Review holds the nodes' row-by-row comparison of the models in the last evaluation round. It
+	// is nil if that round made no such comparison.
+	Review *review.Review `json:",omitempty"`
 	Runs   Runs           `json:",omitzero"`
-	// Began is the number of the round before the first training round of the run that Plan
-	// describes. This is the run's statistics round if it has one. Began is 0 if Plan is zero.
+	// Began locates the current run in the job's round numbers: the run's first training round is
+	// Began+1. If the run collects statistics, it does so in round Began. Began is 0 if the run has
+	// no plan (Plan is zero).
 	Began uint64 `json:",omitempty"`
 
-	Update  *Update  `json:",omitempty"` // pending job update; nil if there is none
-	Updated *Updated `json:",omitempty"` // nil until an update has taken effect
-	// OldSchemas lists the schemas that job updates have replaced, oldest first.
+	// Update holds new settings that an operator has submitted and that have not taken effect yet.
+	// It is nil if there are none.
+	Update *Update `json:",omitempty"`
+	// Updated describes the last change to the job's settings. It is nil until such a change has
+	// taken effect.
+	Updated *Updated `json:",omitempty"`
+	// OldSchemas lists the schemas that the job used before its settings were changed, oldest
+	// first.
 	OldSchemas []OldSchema `json:",omitempty"`
 
-	// Cause holds the code and arguments of Reason. It is nil before protocol version 5. Use Why to
-	// read it.
+	// Cause is the machine-readable form of the text in Reason: a code and its arguments. It is nil
+	// before protocol version 5. Use [Job.Why] to read it.
 	Cause *reasons.Reason `json:",omitempty"`
 
 	Tally tally.Job `json:",omitzero"` // time and traffic totals; empty before protocol version 4
@@ -163,8 +203,9 @@ func (j *Job) MustSpec() *choirv1.JobSpec {
 	return spec
 }
 
-// storeRounds stores the job's specification after its number of rounds has changed. The job must
-// be the transition's own copy. j.parsed stays valid, because it does not depend on the rounds.
+// storeRounds encodes spec into j.Spec after the caller has changed the number of rounds. It
+// modifies j, which must be a copy that editJob returned. The cache in j.parsed stays valid,
+// because it does not depend on the number of rounds.
 func (j *Job) storeRounds(spec *choirv1.JobSpec) (err error) {
 	if j.Spec, err = (proto.MarshalOptions{Deterministic: true}).Marshal(spec); err != nil {
 		return fmt.Errorf("%w: %v", ErrFormat, err)
@@ -218,8 +259,9 @@ func (j *Job) Ended() bool {
 	return j == nil || j.State == JobStopped || j.State == JobFinished || j.State == JobFailed
 }
 
-// Shown returns the job's state for display: JobQueued before the first round, JobResting while the
-// job waits for its next run, and State otherwise.
+// Shown returns the job's state as it is displayed to users. A running job is shown as JobQueued
+// before its first round, and as JobResting while it waits for its next run. In all other cases,
+// the result is j.State.
 func (j *Job) Shown() string {
 	switch {
 	case j.State == JobRunning && j.Wakes > 0:
@@ -230,8 +272,8 @@ func (j *Job) Shown() string {
 	return j.State
 }
 
-// endJob ends a running job that has no open round. Only the leader of the current term may do
-// this.
+// endJob marks a running job as finished or failed. The job must have no open round. The command is
+// rejected if it comes from the leader of an earlier Raft term.
 func (t *transition) endJob(c *choirv1.EndJob) error {
 	j, err := t.editJob(c.Job)
 	if err != nil {

@@ -27,23 +27,31 @@ type Update struct {
 	Spec  []byte // encoded choirv1.JobSpec; its Rounds is the length of one run
 	Terms Digest
 
-	Renews   bool `json:",omitempty"` // the new terms allow collecting statistics again
-	Reshapes bool `json:",omitempty"` // the job's models and statistics become incompatible
-	Beyond   bool `json:",omitempty"` // an approval of the old terms does not cover the new ones
-	Narrows  bool `json:",omitempty"` // the new terms forbid something that the old ones allow
-	Approved bool `json:",omitempty"` // the most recent officer decision approves this update
-	// Interrupts is true if the update ends a run in progress. That is the case if it strengthens
-	// secure aggregation, or if an operator has continued the job in the middle of a run.
+	// Renews is true if the new job terms allow a later run to collect new column statistics.
+	Renews bool `json:",omitempty"`
+	// Reshapes is true if the job's existing models and statistics cannot be used with the new
+	// settings.
+	Reshapes bool `json:",omitempty"`
+	// Beyond is true if an officer's approval of the old job terms does not cover the new ones.
+	Beyond bool `json:",omitempty"`
+	// Narrows is true if the new job terms forbid something that the old ones allow.
+	Narrows bool `json:",omitempty"`
+	// Approved is true if the officers' most recent decision about the job approves the new
+	// settings.
+	Approved bool `json:",omitempty"`
+	// Interrupts is true if the new settings take effect without waiting for the current run to
+	// finish. This is set if they strengthen secure aggregation. It is also set if an operator
+	// continues a job that stopped in the middle of a run.
 	Interrupts bool `json:",omitempty"`
-	// NeedsRegrouping is true if the update switches the job to secure aggregation and no operator
-	// has regrouped the job yet.
+	// NeedsRegrouping is true if the new settings switch the job to secure aggregation, and an
+	// operator has yet to confirm the switch with choir job regroup.
 	NeedsRegrouping bool `json:",omitempty"`
 }
 
-// UpdateOf returns an Update with only the fields that the command provides: Spec, Renews and
-// Reshapes.
+// UpdateOf converts a SubmitJob command that changes a job's settings to an Update. It sets only
+// Spec, Renews and Reshapes, because the other fields depend on the job's state.
 func UpdateOf(c *choirv1.SubmitJob) *Update {
-	// cannot fail for a valid command
+	// The error is ignored because a valid specification can always be encoded.
 	spec, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
 	return &Update{Spec: spec, Renews: c.Renews, Reshapes: c.Reshapes}
 }
@@ -51,19 +59,21 @@ func UpdateOf(c *choirv1.SubmitJob) *Update {
 // MustSpec decodes the update's specification, like [Job.MustSpec].
 func (u *Update) MustSpec() *choirv1.JobSpec { return (&Job{Spec: u.Spec}).MustSpec() }
 
-// Binds reports whether the update is mandatory, because it narrows the job's terms and an officer
-// has approved it. The officer may have approved the job only because of the update, so the job
-// must not continue under its wider terms.
+// Binds reports whether this change of settings is mandatory. It is mandatory if it makes the job
+// terms stricter and an officer has approved it. The officer may have approved the job only because
+// of the stricter terms, so the job must not continue under its old ones.
 //
-// Operators cannot withdraw a mandatory update. The update ends any run in progress, and no round
-// opens until it has taken effect. u may be nil.
+// Operators cannot withdraw a mandatory change. It ends any run in progress, and no round opens
+// until it has taken effect. u may be nil.
 func (u *Update) Binds() bool { return u != nil && u.Approved && u.Narrows }
 
-// AwaitsRegrouping reports whether the update switches the job to secure aggregation and still
-// needs an operator to confirm this by regrouping the job. No round opens until then. u may be nil.
+// AwaitsRegrouping reports whether a pending switch to secure aggregation still needs an operator's
+// confirmation, which is given with choir job regroup. The job opens no rounds until then. u may be
+// nil.
 func (u *Update) AwaitsRegrouping() bool { return u != nil && u.NeedsRegrouping }
 
-// Specs returns the job's specification, and that of its pending update if it has one.
+// Specs returns the job's current specification. If new settings are waiting to take effect, their
+// specification follows as a second element.
 func (j *Job) Specs() []*choirv1.JobSpec {
 	if j.Update == nil {
 		return []*choirv1.JobSpec{j.MustSpec()}
@@ -84,15 +94,16 @@ func (j *Job) HasUpdate(c *choirv1.SubmitJob) bool {
 	return j.Update != nil && c.Renews == j.Update.Renews && proto.Equal(j.Update.MustSpec(), c.Spec)
 }
 
-// restsAsPlanned reports whether a job is idle until its next scheduled run, as opposed to waiting
-// to retry a failed or held run.
+// restsAsPlanned reports whether a job is idle until its next regularly scheduled run. It returns
+// false if the job is waiting to retry a run that failed or that too few nodes evaluated.
 func (j *Job) restsAsPlanned() bool {
 	return j.Wakes > 0 && j.Ending.Owed > 0 && j.Ending.Failed+j.Ending.Held == 0
 }
 
-// Owed returns the time, in Unix milliseconds, at which a recurring job's oldest uncompleted run is
-// or was due. It returns 0 during the job's first run. If a pending update lengthens the interval
-// between runs (every_ms), the time is postponed accordingly.
+// Owed returns the time at which a recurring job's next run is due, in Unix milliseconds. Failed
+// runs do not advance this time, so it may be in the past. Owed returns 0 during the job's first
+// run. If pending new settings lengthen the interval between runs (every_ms), the longer interval
+// is used.
 func (s *State) Owed(j *Job) int64 {
 	owed := cmp.Or(j.Ending.Owed, j.Wakes)
 	if j.Update == nil || !j.restsAsPlanned() || s.WhyUpdateWaits(j) != "" {
@@ -101,8 +112,9 @@ func (s *State) Owed(j *Job) int64 {
 	return max(owed, j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs))
 }
 
-// updateJob sets a job's pending update. An update with the job's current settings withdraws the
-// pending update instead.
+// updateJob stores new settings for a job in Job.Update, where they wait until the leader applies
+// them. If the submitted settings equal the job's current ones, it cancels any pending change
+// instead.
 func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	j, err := t.editJob(c.Spec.Name)
 	if err != nil {
@@ -182,9 +194,10 @@ func (s *State) termsOf(job string) (terms *audit.JobTerms) {
 	return terms
 }
 
-// termsNamed returns the digest of the terms that an officer's decision must match. If the decision
-// refers to the pending update, these are the update's terms. Otherwise they are the job's current
-// terms.
+// termsNamed returns the digest of the job terms against which an officer's decision is checked. A
+// job with pending new settings has two versions of its terms, and the decision may refer to
+// either. termsNamed returns the pending terms if the decision refers to them, and the current
+// terms otherwise.
 func (j *Job) termsNamed(d *audit.Decision) Digest {
 	if j.Update != nil && d.Terms == j.Update.Terms {
 		return d.Terms
@@ -201,8 +214,9 @@ func (j *Job) applyDecisionToUpdate(d *audit.Decision) {
 	}
 }
 
-// interruptForUpdate is called when an operator continues a job. If the job is in the middle of a
-// run, it allows a pending update to end that run instead of waiting for it.
+// interruptForUpdate is called when an operator continues a job. If the job stopped in the middle
+// of a run and has pending new settings, it lets those settings take effect without waiting for the
+// run to finish.
 func (j *Job) interruptForUpdate() {
 	if j.Update != nil && j.Wakes == 0 {
 		u := *j.Update
@@ -256,13 +270,16 @@ func (s *State) whyUpdateIsBlocked(j *Job) string {
 	return ""
 }
 
-// BetweenRuns reports whether a job has no run in progress that an update must wait for. A run that
-// has not closed any round is ignored, because it might never make progress under the old settings.
+// BetweenRuns reports whether a job's settings can be replaced now. New settings normally wait
+// until the current run has finished. They do not wait for a run that has not closed any round,
+// because that run might never make progress under the old settings.
 func (j *Job) BetweenRuns() bool {
 	if j.Active() != nil || j.Wakes > 0 {
 		return j.Wakes > 0
 	}
-	if j.lastClosed() == nil { // a job with a trainer must first read the trainer's model
+	// No round has closed yet. A job with an external trainer gets its initial model in its first
+	// round, so the new settings must wait for that round.
+	if j.lastClosed() == nil {
 		return !j.Declared().Family.Has(capability.Trainer) || !j.Statistics.IsZero()
 	}
 	return !j.runHasClosedRound() || j.Update.Binds() || j.Update != nil && j.Update.Interrupts
@@ -287,19 +304,22 @@ func (j *Job) lastClosed() *Round {
 	return nil
 }
 
-// UpdateNeedsPlan reports whether the first run after a job's pending update needs a run plan (see
-// review.Plan). A plan makes nodes discard their local strategy state, and lets the run's round
-// numbers follow those of an unfinished run. Only nodes with protocol version 4 or later support
-// plans.
+// UpdateNeedsPlan reports whether the first run with a job's pending new settings needs a run plan
+// (review.Plan). A plan is needed for two purposes. It makes nodes discard their local state of the
+// old strategy, and it lets round numbers continue after an unfinished run. Only nodes with
+// protocol version 4 or later support plans.
 func (j *Job) UpdateNeedsPlan() bool {
 	var was, now struct{ Strategy, Compression json.RawMessage }
-	_ = json.Unmarshal(j.MustSpec().Algorithm, &was) // malformed JSON compares as different
+	// Decoding errors are ignored. The fields then stay empty, and differ from any that are set in
+	// the other specification.
+	_ = json.Unmarshal(j.MustSpec().Algorithm, &was)
 	_ = json.Unmarshal(j.Update.MustSpec().Algorithm, &now)
 	return j.Wakes == 0 || j.Update.Reshapes || !bytes.Equal(was.Strategy, now.Strategy) ||
 		!bytes.Equal(was.Compression, now.Compression)
 }
 
-// actionUpdate applies a job's pending update. Only the leader can propose it.
+// actionUpdate is the ControlJob action that makes a job's pending new settings take effect. Only
+// the leader can propose it.
 const actionUpdate = "update"
 
 // BeginUpdate returns the command that applies a job's pending update and makes its next run due.
@@ -310,9 +330,12 @@ func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 	}}}
 }
 
-// beginUpdate replaces a job's specification and terms with those of its pending update. An update
-// does not give a private job an extra run. If the update interrupts a run that has already closed
-// a round, the job waits for its next scheduled run.
+// beginUpdate makes a job's pending new settings take effect, replacing its specification and
+// terms.
+//
+// Changing the settings must not give a private job an extra run. If a private job's current run
+// has already closed a round, the job therefore waits a full interval (every_ms) before it runs
+// again.
 func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	u := j.Update
 	if u == nil || c.Term != t.term || t.WhyUpdateWaits(j) != "" || !j.BetweenRuns() ||
@@ -354,7 +377,9 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	j.Voids, j.Unjudged, j.Steps = 0, false, nil
 	j.restartFrom(j.Model)
 	if old := schemaDigest(was); old != schemaDigest(spec) {
-		j.Review = nil // the review's counts refer to the old schema
+		// The last evaluation round counted rows under the old schema, so its results no longer
+		// apply.
+		j.Review = nil
 		j.OldSchemas = append(slices.Clip(j.OldSchemas), OldSchema{old, served.Version})
 	}
 	if u.Reshapes {

@@ -13,8 +13,10 @@ import (
 )
 
 // Prices computes a job's privacy costs and budget as integers. They are empty for a job without
-// differential privacy. spec must have passed [CheckSpec]. The computation uses floating point, so
-// the coordinator that receives the job performs it, and Apply sees only the integers.
+// differential privacy. spec must have passed [CheckSpec].
+//
+// The computation uses floating point, which [Apply] must avoid to stay deterministic. The
+// coordinator that receives the job therefore calls Prices and puts the result in the command.
 func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 	s, err := jobspec.Settings(spec)
 	if err != nil {
@@ -24,8 +26,8 @@ func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 	return &choirv1.Prices{Entry: entry, Round: round, Budget: budget}, nil
 }
 
-// recordTerms records the terms of a new job. For a private job, this also opens its account in the
-// ledger.
+// recordTerms writes the terms of a new job to the audit log. For a private job, this record also
+// makes the privacy ledger start tracking the job's spending.
 func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	terms := j.termsFor(c)
 	if err := terms.Check(); err != nil {
@@ -34,15 +36,17 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	if _, masked := terms.Masking(); masked && c.Prices == nil {
 		return fmt.Errorf("%w: job %s uses secure aggregation, but has no terms", ErrFormat, j.Name)
 	}
-	if c.Prices != nil { // older logs have no terms
+	// Commands from older versions of choir have no prices. Replaying such a command must not add a
+	// record that the original log did not have.
+	if c.Prices != nil {
 		j.Terms, j.Renews = terms.Digest(), terms.Scope.Renews
 		t.record(terms)
 	}
 	return nil
 }
 
-// termsFor returns the terms that result from a SubmitJob command. j must have the command's
-// specification.
+// termsFor returns the job terms for a SubmitJob command. j.Spec must hold the specification from
+// that command.
 func (j *Job) termsFor(c *choirv1.SubmitJob) *audit.JobTerms {
 	terms := j.Stated()
 	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
@@ -51,14 +55,15 @@ func (j *Job) termsFor(c *choirv1.SubmitJob) *audit.JobTerms {
 	return terms
 }
 
-// Stated returns the part of a job's terms that is determined by its specification.
+// Stated returns the job terms that can be derived from the job's specification alone. It omits
+// those that come from the SubmitJob command, such as the privacy costs and the submitter's name.
 func (j *Job) Stated() *audit.JobTerms {
 	spec, d := j.MustSpec(), j.Declared()
 	terms := &audit.JobTerms{Job: j.Name, Spec: sha256.Sum256(j.Spec), Purpose: spec.Purpose,
 		Rounds: spec.Rounds, MinimumCohort: spec.MinimumCohort, Privacy: d.Terms}
 	if m := d.Masks; m.On {
-		// Clamp instead of truncating, so that an out-of-range value stays out of range and is
-		// never mistaken for an unmasked job.
+		// Convert the masking settings to uint32 by clamping. A plain conversion could wrap an
+		// out-of-range value around to 0, which would make the job look unmasked.
 		clamp := func(n, minimum int) uint32 { return uint32(min(max(n, minimum), math.MaxInt32)) }
 		terms.Masks = audit.Masks{HideAmong: clamp(m.HideAmong, 1), Colluders: clamp(m.Colluders, 0)}
 		terms.FixedGroups = d.FixedGroups
@@ -75,14 +80,16 @@ func (s *State) Epsilon(j *Job) float64 {
 	return epsilon
 }
 
-// Epsilons returns the result of Epsilon and, for a job with shared noise, the epsilon that applies
-// if the other nodes are honest.
+// Epsilons returns two bounds on a job's privacy loss. The first is the result of [State.Epsilon].
+// The second assumes that the other nodes are honest. It is set only for a job with shared noise,
+// in which each node adds just a part of the noise to a masked sum.
 func (s *State) Epsilons(j *Job) (epsilon, honestPeers float64) {
 	a := s.Ledger.Accounts[j.Name]
 	if a == nil || len(a.Paid) == 0 {
 		return 0, 0
 	}
-	p, _ := j.Stated().Mechanism() // checked when the job was submitted
+	// The error is ignored because the privacy settings were validated when the job was submitted.
+	p, _ := j.Stated().Mechanism()
 	if a.Shared {
 		entry, round := dp.Prices(p)
 		honestPeers = a.Epsilon(entry, round, p.Delta)
@@ -126,9 +133,10 @@ func (s *State) HasNewModel(j *Job) bool {
 	return j.Trained > last.Round
 }
 
-// writeOff runs after a restore from backup. It charges a private job for the rounds that may have
-// run since the backup was made. A job that had ended before its last round is charged too, because
-// an operator may have continued it.
+// writeOff updates the privacy ledger after a restore from backup. The records of rounds that ran
+// after the backup are lost, so it assumes that a private job ran all its remaining rounds and
+// spent the budget for them. This also applies to a job that was stopped before its last round,
+// because an operator may have continued it after the backup.
 func (t *transition) writeOff(j *Job) {
 	spec := j.MustSpec()
 	if t.Ledger.Accounts[j.Name] == nil ||
@@ -142,8 +150,8 @@ func (t *transition) writeOff(j *Job) {
 	t.record(r)
 }
 
-// On returns a copy of the state in which the ledger treats the given day as today. The day
-// determines which days of rows are in each job's privacy window. By default, the ledger uses the
+// On returns a copy of the state in which the privacy ledger treats the given day as today. This
+// matters for private jobs that read only the rows of recent days. By default, the ledger uses the
 // last date in the audit log.
 func (s *State) On(day dp.Day) *State {
 	then := *s

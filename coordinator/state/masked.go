@@ -12,8 +12,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// MaxMasked is the maximum cohort size of a masked round. The limit exists because the round's
-// groups must fit in one command.
+// MaxMasked is the maximum cohort size of a masked round. The limit exists because the list of the
+// round's secure aggregation groups must fit in one Raft log entry.
 const MaxMasked = 1 << 14
 
 // maxCohort returns the maximum cohort size for a job.
@@ -24,7 +24,8 @@ func maxCohort(d jobspec.Declared) uint64 {
 	return fedavg.MaxUpdates
 }
 
-// newMasks returns the initial Masks of an opening round, or nil if the job is not masked.
+// newMasks returns the initial secure aggregation state for the round that c opens, or nil if the
+// job is not masked.
 func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 	d := j.Declared()
 	if !d.Masks.On {
@@ -35,13 +36,14 @@ func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 		Whole: j.Grouping > 0 && d.WholeGroups(c.Kind, c.Key.Round)}
 }
 
-// countingRules holds the rules that differ between masked and unmasked rounds, namely which of the
-// accepted updates are included in the sum. Each method validates one command and modifies the
-// round, which must be a copy that editRound returned.
+// countingRules determines which of a round's accepted updates are included in its sum. Masked and
+// unmasked rounds have different implementations. Each method validates one command and modifies
+// the round, which must be a copy that editRound returned.
 type countingRules interface {
 	accept(Batch) error
 	cut() error
-	// charge returns the nodes whose updates the coordinators may read from now on.
+	// charge handles the Charge command, after which the coordinators may read the round's results.
+	// It returns the nodes whose updates are revealed, because these nodes spend budget.
 	charge(*choirv1.Charge) ([]string, error)
 	close(*choirv1.CloseRound) error
 }
@@ -86,8 +88,8 @@ func (p plainRules) close(c *choirv1.CloseRound) error {
 	return nil
 }
 
-// maskedRules implements countingRules for masked rounds, which include only the survivors of the
-// groups that were unmasked.
+// maskedRules implements countingRules for masked rounds. An accepted update is included in the
+// round's sum only if the node's group was unmasked.
 type maskedRules struct {
 	t    *transition
 	j    *Job
@@ -95,7 +97,9 @@ type maskedRules struct {
 	spec *choirv1.JobSpec
 }
 
-// editMasked is like editRound, for a command that ends step s of an open masked round.
+// editMasked returns modifiable copies of a job and its open masked round, as editRound does. It
+// returns an error unless the round is at step s of secure aggregation and was opened in the given
+// Raft term.
 func (t *transition) editMasked(
 	key *choirv1.RoundKey, term uint64, s choirv1.Step,
 ) (maskedRules, error) {
@@ -123,8 +127,9 @@ func (m maskedRules) checkStep(s choirv1.Step) error {
 	return nil
 }
 
-// advance moves the round to step s, or returns an error if fewer nodes remain than the minimum
-// cohort. The what argument describes the remaining nodes in that error.
+// advance moves the round to step s of secure aggregation. The nodes argument is the number of
+// nodes that are still participating. If it is below the minimum cohort, advance returns an error,
+// which describes these nodes with the text in the what argument.
 func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	if nodes < m.spec.MinimumCohort {
 		return fmt.Errorf("%w: there are %d %s, but the minimum cohort is %d",
@@ -134,8 +139,9 @@ func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	return nil
 }
 
-// fixGroups ends the keys step by assigning nodes to groups. From now on, the round waits for all
-// group members: its goal becomes their number, even if it invited more nodes than it needed.
+// fixGroups ends the first step of a masked round, in which nodes announce their keys. It assigns
+// the nodes to secure aggregation groups. From then on, the round waits for every group member,
+// even if there are more members than its original goal.
 func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_KEYS)
 	if err != nil {
@@ -187,7 +193,9 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 	return m.advance(choirv1.Step_STEP_SHARES, r.Goal, "nodes in groups")
 }
 
-// fixSharers ends the shares step. From now on, the round's goal is the number of sharers.
+// fixSharers ends the step of a masked round in which nodes distribute their secret shares. It
+// records which members did so. From then on, the round waits for an update from each of these
+// members.
 func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_SHARES)
 	if err != nil {
@@ -215,7 +223,9 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 				ErrCohort, i+1)
 		}
 		g.Sharers, g.Sets = set, setsWithin(g.Sets, set)
-		for _, within := range g.Sets { // store now: no later step precedes revealing their sums
+		// Add these fixed sets to the job now. This is the last command before the coordinators can
+		// learn the sum of a set's evaluations.
+		for _, within := range g.Sets {
 			m.j.addFixedSet(sets, g.Names(within))
 		}
 	}
@@ -226,8 +236,8 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 	return m.advance(choirv1.Step_STEP_INPUT, r.Goal, "sharers")
 }
 
-// accept marks the nodes of a batch as survivors. A batch has a single sum, so all its nodes must
-// be in the same group.
+// accept records that the updates in a batch were accepted, which makes their nodes survivors. A
+// batch stores only the sum of its masked updates, so all its nodes must be in the same group.
 func (m maskedRules) accept(b Batch) error {
 	if err := m.checkStep(choirv1.Step_STEP_INPUT); err != nil {
 		return err
@@ -290,7 +300,8 @@ func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 		"updates in confirmed groups")
 }
 
-// close reduces the round's Count and Weight to cover only the groups that are included in the sum.
+// close records which groups are included in the round's sum. It subtracts the updates of all other
+// groups from the round's Count and Weight.
 func (m maskedRules) close(c *choirv1.CloseRound) error {
 	r, own := m.r, m.r.Masks
 	if !isBitmap(c.Counted, len(own.Groups)) {

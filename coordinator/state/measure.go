@@ -36,6 +36,6 @@ func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
 	}
 }
 
-// isActive reports whether a job has an open round, or is about to open one or to publish a
-// release.
+// isActive reports whether a job is working rather than idle, paused or ended. A working job has an
+// open round, or is about to open a round or publish a release.
 func (j *Job) isActive() bool { return j.Active() != nil || j.State == JobRunning && j.Wakes == 0 }

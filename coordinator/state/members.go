@@ -89,12 +89,13 @@ func (t *transition) checkUnused(name, address string) error {
 	return nil
 }
 
-// approveCoordinator accepts a join request and makes the coordinator a voter. The root must have
-// certified both of its keys.
+// approveCoordinator accepts a machine's join request and makes it a voting member of the Raft
+// cluster. The federation's root key must have certified both the machine's identity key and its
+// key for issuing certificates.
 func (t *transition) approveCoordinator(c *choirv1.ApproveCoordinator) error {
 	if v, ok := t.Coordinator(c.Name); ok {
 		if slices.EqualFunc(v.Chain, c.Chain, bytes.Equal) && bytes.Equal(v.Issuer, c.Issuer) {
-			return nil // already approved
+			return nil // already approved with the same certificates
 		}
 		return fmt.Errorf("coordinator %s %w", c.Name, ErrExists)
 	}
@@ -124,9 +125,9 @@ func (t *transition) approveCoordinator(c *choirv1.ApproveCoordinator) error {
 	return nil
 }
 
-// checkCertificates verifies that the root has certified the name and both keys of a join request,
-// and that the certificates are valid at the time of the command. Audit verification applies the
-// same rule to the record.
+// checkCertificates verifies the certificates of a joining coordinator. The federation's root key
+// must have issued them for the name and both keys in the join request. They must be valid at the
+// time of the command. Verifying the audit log later repeats this check.
 func (t *transition) checkCertificates(c *choirv1.ApproveCoordinator, j Join) error {
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil {
@@ -142,9 +143,9 @@ func (t *transition) checkCertificates(c *choirv1.ApproveCoordinator, j Join) er
 	return nil
 }
 
-// removeCoordinator removes a voter, drops its epoch keys and revokes its certificates. The last
-// coordinator cannot be removed. It is the leader's task to check that enough other coordinators
-// are running.
+// removeCoordinator removes a coordinator from the Raft cluster, drops its epoch keys and revokes
+// its certificates. The last coordinator cannot be removed. This function does not check that
+// enough other coordinators are running; the leader must do that beforehand.
 func (t *transition) removeCoordinator(c *choirv1.RemoveCoordinator) error {
 	i := slices.IndexFunc(t.Coordinators, func(v Coordinator) bool { return v.Name == c.Name })
 	switch {
@@ -168,9 +169,10 @@ func (t *transition) removeCoordinator(c *choirv1.RemoveCoordinator) error {
 	return nil
 }
 
-// moveCoordinator changes the address of the only coordinator. Its keys and certificates do not
-// change, so nodes accept the new roster under the usual rule. A coordinator cannot move if there
-// are others, because they could not reach it to agree on the change.
+// moveCoordinator changes the address of a federation's only coordinator. Its keys and certificates
+// stay the same, so nodes can verify the new roster like any other. With several coordinators, the
+// command is rejected, because the other coordinators could not reach the moved one to agree on the
+// change.
 func (t *transition) moveCoordinator(c *choirv1.MoveCoordinator) error {
 	if err := cmp.Or(checkText("address", c.Address, maxText), checkTime(c.TimeMs)); err != nil {
 		return err
@@ -181,7 +183,7 @@ func (t *transition) moveCoordinator(c *choirv1.MoveCoordinator) error {
 	}
 	moved := t.Coordinators[0]
 	if moved.Address == c.Address {
-		return nil // already moved
+		return nil // the coordinator already has this address
 	}
 	moved.Address = c.Address
 	t.Coordinators, t.Voters = []Coordinator{moved}, t.index

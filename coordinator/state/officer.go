@@ -12,11 +12,17 @@ import (
 
 // Policy holds the officers' decisions that apply to the whole federation.
 type Policy struct {
-	Required       bool   // every job requires an officer's approval
-	Epsilon, Delta string // the ledger's privacy cap, for display; empty if there is none
-	Decided        uint64 // sequence number of the last decision of any kind
+	Required bool // true if every job requires an officer's approval
+	// Epsilon and Delta are the officers' cap on the total privacy loss, as text for display. They
+	// are empty if there is no cap.
+	Epsilon, Delta string
+	// Decided is the sequence number of the officers' last decision, whether about the policy or
+	// about a job.
+	Decided uint64
 
-	Masks audit.Masks `json:",omitzero"` // minimum masking settings; zero allows unmasked jobs
+	// Masks holds the weakest secure aggregation settings that a job may have. The zero value also
+	// allows unmasked jobs.
+	Masks audit.Masks `json:",omitzero"`
 }
 
 // NextDecision returns the sequence number that the next decision by an officer must have.
@@ -24,8 +30,9 @@ func (s *State) NextDecision() uint64 {
 	return audit.NextDecision(s.Policy.Decided, s.Restored.number())
 }
 
-// LacksMasks returns an explanation and a fix if the policy forbids a job's rounds because its
-// secure aggregation settings are too weak. It returns "" if the settings are sufficient.
+// LacksMasks checks a job against the secure aggregation settings that the officers' policy
+// requires. If the job's settings are too weak, it returns a message that explains this and how to
+// fix it. Otherwise it returns "".
 func (s *State) LacksMasks(j *Job) string {
 	minimum := s.Policy.Masks
 	if minimum == (audit.Masks{}) {
@@ -40,8 +47,9 @@ func (s *State) LacksMasks(j *Job) string {
 		max(has.HideAmong, minimum.HideAmong), max(has.Colluders, minimum.Colluders))
 }
 
-// permitRounds returns an error if the policy forbids a job's rounds and the job still needs a
-// round, either now or in a later run.
+// permitRounds returns an error if the officers' policy forbids a job from running rounds. It
+// returns nil for a job that needs no further rounds, such as a one-off job that only has to
+// publish its release.
 func (s *State) permitRounds(j *Job, spec *choirv1.JobSpec) error {
 	why := cmp.Or(s.ForbidsQuery(j), s.LacksMasks(j))
 	if _, _, more := j.Next(spec); why != "" && (more || spec.EveryMs > 0) {
@@ -55,7 +63,9 @@ func decisionNeeds(c *choirv1.Decide) uint32 {
 	if c == nil {
 		return protocol.Oldest
 	}
-	record, _ := audit.Decode(c.Record) // decide rejects a malformed record
+	// The error is ignored here, because transition.decide rejects a malformed record when the
+	// command is applied.
+	record, _ := audit.Decode(c.Record)
 	if d, ok := record.(*audit.Decision); ok && (d.DecidesMasks() || d.Limits != audit.Limits{}) {
 		return protocol.ScopedApprovals.Version()
 	}
@@ -69,7 +79,9 @@ func (t *transition) decide(c *choirv1.Decide) error {
 	if err != nil || !ok {
 		return fmt.Errorf("%w: the record is not a valid decision", ErrFormat)
 	}
-	j := &Job{} // a policy decision names no job
+	// A decision about the federation's policy refers to no job, so an empty Job serves as a
+	// placeholder.
+	j := &Job{}
 	if d.Job != "" {
 		if j, err = t.editJob(d.Job); err != nil {
 			return err
@@ -121,11 +133,12 @@ func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 	return nil
 }
 
-// beginOversight must be called before each change to the policy. Before the first change, it
-// records the protocol version in the audit log.
+// beginOversight must be called before each change to the officers' policy. Before the very first
+// change, it writes the protocol version to the audit log.
 //
-// The record is not needed earlier, because permitRelease rejects nothing until there is a policy.
-// Delaying the record keeps the log readable for older versions of choir.
+// A verifier needs the version to know which rules on approving releases were in force. These rules
+// have no effect until there is a policy. Writing the record only then keeps the log readable for
+// older versions of choir for as long as possible.
 func (t *transition) beginOversight() {
 	if t.Policy == (Policy{}) {
 		t.recordProtocol()
@@ -140,9 +153,10 @@ func (t *transition) recordProtocol() {
 	}
 }
 
-// permitRelease checks whether a release may be distributed to more nodes. It applies to every way
-// of doing so: a first or recurring run, a push, a rollback and a promotion. The job that made the
-// model must not be halted, and must be approved if the policy requires that.
+// permitRelease returns an error if the officers' decisions forbid sending a release to nodes. The
+// job that made the model must not be halted, and must be approved if the policy requires approval.
+// The check applies to newly trained models, uploaded models, rollbacks and the promotion of a
+// canary.
 func (s *State) permitRelease(r Release) error {
 	if !protocol.ReleasePermits.In(s.Speaks()) {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// CheckRemoval returns an error if removing a coordinator would block a round that is being
-// unmasked. That is the case if no other coordinator can decrypt the round's secret shares. Such a
-// round cannot be retried, so it might never finish.
+// CheckRemoval returns an error if a coordinator cannot be removed yet, because it is the only one
+// that can decrypt the secret shares of a round that is being unmasked. A round cannot be retried
+// once unmasking has started, so without that coordinator it might never finish.
 func (s *State) CheckRemoval(coordinator string) error {
 	for _, job := range slices.Sorted(maps.Keys(s.Jobs)) {
 		r := s.Jobs[job].Active()

@@ -18,10 +18,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxCandidates returns the maximum number of models in an evaluation round. The limit exists
-// because the CloseRound command carries two histograms per model. The original limit of 8 covers
-// the variants of two models. Protocol version 2 raises it to cover more variants and the served
-// model.
+// maxCandidates returns the maximum number of model files that one evaluation round may evaluate.
+// The limit keeps the CloseRound command small, since it carries two histograms per file. The
+// original limit of 8 is enough for the variants of two models. Protocol version 2 raises it to
+// allow for more variants and the currently served model.
 func (t *transition) maxCandidates() int {
 	if protocol.SmallVariants.In(t.Speaks()) {
 		return 16
@@ -37,12 +37,15 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 	}
 	number, attempt := uint64(0), j.Past+1
 	if len(spec.Schema) == 0 || len(spec.StartStatistics) > 0 {
-		// Skip the statistics round: the job has no columns, or reuses a release's statistics.
+		// Round 0 collects column statistics. Start at round 1 if the job has no columns, or if it
+		// reuses the statistics of an existing release.
 		number = 1
 	}
 	if last := j.Current(); last != nil {
 		number, attempt = last.Number+1, j.Past+1
-		// An abandoned evaluation round is not repeated if training rounds have been added since.
+		// An abandoned round is normally attempted again. The exception is an evaluation round
+		// after which more training rounds were added to the job: these rounds must run before the
+		// model is evaluated.
 		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
 		if last.Phase == PhaseAbandoned && again && !j.isRoundConsumed(last) {
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
@@ -64,9 +67,9 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 	return &choirv1.RoundKey{Job: j.Name, Round: number, Attempt: attempt}, kind, true
 }
 
-// openRound opens a round. It draws the cohort from the available nodes that have enough budget,
-// and reserves that budget. In a private job, the round's audit record also charges these nodes in
-// the ledger.
+// openRound opens a round. It samples the cohort from the available nodes that have enough budget,
+// and reserves that budget. In a private job, the round's privacy cost is added to the ledger for
+// every invited node as soon as the round opens.
 func (t *transition) openRound(c *choirv1.OpenRound) error {
 	j, err := t.editJob(c.GetKey().GetJob())
 	if err != nil {
@@ -74,12 +77,14 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	spec := j.MustSpec()
 	key, kind, ok := j.Next(spec)
-	t.recordDate(c.TimeMs) // approvals expire according to the audit log's date
+	// Record today's date before checking the job's approval. Whether an approval has expired
+	// depends on the last date in the audit log.
+	t.recordDate(c.TimeMs)
 	switch {
 	case !ok || !proto.Equal(key, c.Key) || kind != c.Kind || c.Roster != t.Roster:
 		return fmt.Errorf("open round %d attempt %d of job %s: %w",
 			c.Key.Round, c.Key.Attempt, j.Name, ErrStale)
-	case c.Term != t.term: // the round was planned by a former leader
+	case c.Term != t.term: // The command was proposed by the leader of an earlier Raft term.
 		return fmt.Errorf("cannot open a round that was planned in Raft term %d, because the current "+
 			"term is %d: %w",
 			c.Term, t.term, ErrStale)
@@ -171,14 +176,16 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	return t.adopt(j, r, c)
 }
 
-// startsWith reports whether this round is the first of a job that has no statistics round. Such a
-// round provides the job's initial model.
+// startsWith reports whether the command that opens a round of the given kind also supplies the
+// job's initial model. This applies to the first training round of a job without a schema. Such a
+// job has no statistics round, which normally creates the initial model.
 func (j *Job) startsWith(spec *choirv1.JobSpec, kind choirv1.RoundKind) bool {
 	return len(spec.Schema) == 0 && kind == choirv1.RoundKind_ROUND_KIND_TRAIN && j.Model.IsZero()
 }
 
-// roundModels validates and returns the models of an opening round: a training round has one model,
-// an evaluation round has candidates, and a statistics round has neither.
+// roundModels validates and returns the models in an OpenRound command. A training round has one
+// model to train, which is the first result. An evaluation round has a list of models to evaluate,
+// which is the second result. A statistics round has neither.
 func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error) {
 	m, err := optionalDigest("model", c.Model)
 	if err != nil {
@@ -206,22 +213,23 @@ func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error)
 	return m, ds, nil
 }
 
-// Eligible returns the sorted names of the nodes that a job may invite: those that are not revoked
-// and match the job's label conditions. They need not be available.
+// Eligible returns the sorted names of the nodes that a job may invite, whether or not they are
+// online. A node is eligible if it is not revoked and its labels match the job's where conditions.
 func (s *State) Eligible(spec *choirv1.JobSpec) []string {
 	return slices.DeleteFunc(s.NodeNames(), func(name string) bool { return !s.Nodes[name].May(spec) })
 }
 
-// May reports whether a job may invite the node, which requires that the node is not revoked and
-// matches the job's label conditions.
+// May reports whether a job may invite the node. The node must not be revoked, and its labels must
+// match the job's where conditions.
 func (n Node) May(spec *choirv1.JobSpec) bool {
 	return !n.Revoked && !slices.ContainsFunc(spec.Where, func(m *choirv1.LabelMatch) bool {
 		return !slices.Contains(m.Values, n.Labels[m.Label])
 	})
 }
 
-// Budget checks the node against the job's budget_rounds. left is true if the node has budget for
-// another round. unreserved is true if that budget is not already reserved by other open rounds.
+// Budget checks the node against the job's budget_rounds, the maximum number of training rounds per
+// node. The left result is true if the node is below that limit. The unreserved result is true if
+// it is still below the limit after counting the open rounds that have invited it.
 func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unreserved bool) {
 	if kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.BudgetRounds == 0 {
 		return true, true
@@ -229,8 +237,8 @@ func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unres
 	return n.Spent < spec.BudgetRounds, n.Spent+n.Reserved < spec.BudgetRounds
 }
 
-// cohort draws the nodes to invite: the number that the job requests, or all available nodes if it
-// has no goal.
+// cohort samples the nodes to invite to a round. It selects as many as the job's goal and
+// over-selection require. If the job has no goal, it selects all available nodes.
 func (t *transition) cohort(
 	j *Job, spec *choirv1.JobSpec, kind choirv1.RoundKind, c *choirv1.OpenRound,
 ) ([]string, error) {
@@ -242,7 +250,9 @@ func (t *transition) cohort(
 	}
 	var free []string
 	ledger := t.Ledger.On(dp.DayOf(time.UnixMilli(c.TimeMs)))
-	eligible, left := 0, 0 // left: nodes with budget, even if they cannot be invited now
+	// The variable left counts the eligible nodes that still have budget, including those that are
+	// offline or reserved by other rounds.
+	eligible, left := 0, 0
 	for i, name := range names {
 		n := t.Nodes[name]
 		if !n.May(spec) {
@@ -278,9 +288,9 @@ func (t *transition) cohort(
 	return fedavg.Cohort(c.Seed, free, want), nil
 }
 
-// Invite returns the maximum number of nodes that a round invites. This is the goal plus the job's
-// over-selection, so that the round need not wait for nodes that do not respond. It is at most
-// fedavg.MaxUpdates, the limit for one sum, or [MaxMasked] for a masked job.
+// Invite returns the maximum number of nodes that a round invites. A job may invite a percentage
+// more than its goal (over-selection), so that the round need not wait for unresponsive nodes. The
+// result is at most fedavg.MaxUpdates, or [MaxMasked] for a masked job.
 func Invite(spec *choirv1.JobSpec) int { return cohortSize(spec, jobspec.Declare(spec)) }
 
 func cohortSize(spec *choirv1.JobSpec, d jobspec.Declared) int {
@@ -292,8 +302,8 @@ func cohortSize(spec *choirv1.JobSpec, d jobspec.Declared) int {
 	return int(min(uint64(spec.Goal)+more, limit))
 }
 
-// planDigest returns the digest of a round's plan, which covers every setting of the round that a
-// node relies on.
+// planDigest returns a digest over all settings of a round that nodes rely on, such as the job
+// specification, the model, the seed and the cohort.
 func planDigest(cluster string, j *Job, r *Round) Digest {
 	var w canon.Writer
 	w.String("choir/plan/v1")
@@ -344,10 +354,11 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	return sha256.Sum256(w.Buf)
 }
 
-// compact returns a copy of the rounds in which old attempts have lost their details, because
-// receipts no longer need them. A closed attempt keeps its details for KeepRounds rounds. An
-// abandoned attempt must also be among the last KeepRounds attempts, because one round may have
-// many of them.
+// compact returns a copy of rounds in which old attempts no longer have their node lists, accepted
+// updates and histograms. These details are needed only to issue receipts for recent rounds.
+//
+// An attempt keeps its details for KeepRounds rounds. An abandoned attempt loses them sooner if
+// KeepRounds newer attempts exist, because a single round may be attempted many times.
 func compact(rounds []*Round, number uint64) []*Round {
 	rounds = slices.Clone(rounds)
 	for i, r := range rounds {
@@ -365,8 +376,8 @@ func compact(rounds []*Round, number uint64) []*Round {
 	return rounds
 }
 
-// dropHistograms drops the histograms and sums, which are by far the largest part of a round. The
-// metrics computed from them are kept.
+// dropHistograms removes the raw histograms and sums from a round's evaluations to save space. They
+// are by far the largest part of a round. The metrics that were computed from them are kept.
 func (r *Round) dropHistograms() {
 	r.Evaluation = slices.Clone(r.Evaluation)
 	for k := range r.Evaluation {

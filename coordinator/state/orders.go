@@ -13,9 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// orderSkew is the maximum difference between the clock of the person who signs an erasure or
-// recall order and that of the coordinator. Certificates are validated at the order's time, so the
-// signer must not be free to choose that time.
+// orderSkew is the maximum difference between the timestamp of an erasure or recall order and the
+// coordinator's clock. The signer's certificate is validated as of that timestamp. Without this
+// limit, someone with an expired certificate could backdate an order.
 const orderSkew = time.Hour
 
 // NextOrder returns the sequence number that the next erasure or recall order must have.
@@ -24,9 +24,9 @@ func (s *State) NextOrder() uint64 { return s.Orders.Next(s.Restored.number()) }
 // NodeKey returns the public key of a node, revoked or not. It is nil if the node never enrolled.
 func (s *State) NodeKey(name string) []byte { return s.Nodes[name].Key }
 
-// OrderSecrets returns the blobs that hold the secrets of outstanding orders. These blobs must be
-// kept. An order is outstanding until every node that must confirm it has done so or has been
-// revoked.
+// OrderSecrets returns the blobs that unfinished erasure orders still need, so that they are not
+// deleted. Each blob holds the id of the customer to erase, which is kept out of the log. An order
+// is finished when every node that must confirm it has done so or has been revoked.
 func (s *State) OrderSecrets() (ids []Digest) {
 	for _, o := range s.Orders {
 		waits := func(node string) bool {
@@ -78,9 +78,9 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	return nil
 }
 
-// SiftConfirmations returns the confirmations in a batch that are valid and new, like
-// audit.Orders.Sift. It also rejects confirmations that the current protocol version does not
-// support.
+// SiftConfirmations filters the nodes' confirmations of erasure and recall orders. Like
+// audit.Orders.Sift, it returns those that are valid and not yet recorded. It also rejects
+// confirmations that need a newer protocol version than the one in force.
 func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmation, error) {
 	var early error
 	batch = slices.DeleteFunc(slices.Clone(batch), func(c audit.Confirmation) bool {
@@ -97,8 +97,9 @@ func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmat
 	return fresh, cmp.Or(early, refused)
 }
 
-// confirmOrders records the confirmations in a batch that are authentic and new. Duplicates are
-// normal, because several coordinators may have received the same confirmation.
+// confirmOrders records the nodes' confirmations of erasure and recall orders. It skips those that
+// are invalid or already recorded. Duplicates are normal, because several coordinators may have
+// received the same confirmation.
 func (t *transition) confirmOrders(c *choirv1.ConfirmOrders) error {
 	record, err := audit.Decode(c.Record)
 	batch, ok := record.(*audit.OrdersConfirmed)
@@ -116,7 +117,7 @@ func (t *transition) confirmOrders(c *choirv1.ConfirmOrders) error {
 	return nil
 }
 
-// checkOrders rejects orders in a snapshot that Apply could not have produced.
+// checkOrders validates the erasure and recall orders in a state that was read from a snapshot.
 func (s *State) checkOrders() error {
 	for i, o := range s.Orders {
 		if o.Order == nil || o.Leaf >= s.Log.Size() ||

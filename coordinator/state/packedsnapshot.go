@@ -90,7 +90,8 @@ func Read(r io.Reader) (*State, error) {
 		}
 		return Decode(b)
 	}
-	_, _ = in.Discard(len(packedHeader)) // cannot fail after Peek
+	// This cannot fail, because Peek has already buffered the header.
+	_, _ = in.Discard(len(packedHeader))
 	z, err := gzip.NewReader(in)
 	if err != nil {
 		return nil, fmt.Errorf("decode state: %w", err)

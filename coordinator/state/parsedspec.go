@@ -17,8 +17,9 @@ func parseSpec(spec *choirv1.JobSpec) *parsedSpec {
 	return &parsedSpec{jobspec.Declare(spec), jobspec.Task(spec)}
 }
 
-// parsedSpec returns the result that was cached when the job was submitted or read from a snapshot.
-// For a Job that was constructed directly, it parses the specification on each call.
+// parsedSpec returns the parsed form of the job's specification. It is normally cached, from when
+// the job was submitted or read from a snapshot. A Job that was constructed directly has no cache,
+// so each call parses the specification.
 func (j *Job) parsedSpec() *parsedSpec {
 	if j.parsed == nil {
 		return parseSpec(j.MustSpec())
@@ -26,16 +27,17 @@ func (j *Job) parsedSpec() *parsedSpec {
 	return j.parsed
 }
 
-// Declared returns the capabilities and requirements of the job's model family and privacy
-// protection. The result's type is internal to choir and may change.
+// Declared returns what the job's kind of model and its privacy settings support and require, such
+// as whether updates are masked. The result's type is internal to choir and may change.
 func (j *Job) Declared() jobspec.Declared { return j.parsedSpec().declared.Since(j.Began) }
 
-// task returns the job's prediction task, which defines its metrics.
+// task returns the job's kind of prediction task, such as classification or regression. The task
+// determines which metrics apply.
 func (j *Job) task() task.Task { return j.parsedSpec().task }
 
 // UsesSyntheticRows reports whether the job's quality gates compare its variants on synthetic rows.
 func UsesSyntheticRows(spec *choirv1.JobSpec) bool { return jobspec.Declare(spec).Synthetic }
 
-// Mechanism returns the name of a job's noise mechanism, as used in the Charge commands of its
-// rounds.
+// Mechanism returns the name of the differential privacy mechanism that adds noise to a job's
+// updates. The Charge command of each round must contain this name.
 func Mechanism(spec *choirv1.JobSpec) string { return jobspec.Declare(spec).Protection.Noise }

@@ -9,11 +9,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// During a masked round, the cohort may already announce its keys for the next round. The CutRound
-// command records the resulting groups, and the next round can then open with them, directly at the
-// shares step.
+// Masked rounds can overlap to save time. During one round, the nodes may already announce their
+// public keys for the next round. The CutRound command, which ends the collection of updates,
+// records these keys. The next round can then skip its key exchange and start with the distribution
+// of secret shares.
 
-// noteAhead records the keys for the next round that a CutRound command provides.
+// noteAhead stores the public keys that nodes have announced in advance for the next masked round,
+// if the CutRound command contains any.
 func (r *Round) noteAhead(c *choirv1.CutRound) (err error) {
 	if len(c.Ahead) == 0 && c.AheadMs == 0 {
 		return nil
@@ -27,9 +29,9 @@ func (r *Round) noteAhead(c *choirv1.CutRound) (err error) {
 	return err
 }
 
-// Preparer returns the previous round if the given attempt may use keys that were prepared during
-// that round. Otherwise it returns nil. Only the first attempt at a round may use them, because a
-// key must never mask two different inputs.
+// Preparer checks whether an attempt may use masking keys that nodes announced in advance, during
+// the previous round. If so, it returns that previous round; otherwise it returns nil. Only the
+// first attempt at a round may use these keys, because a key must never mask two different updates.
 func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
 	if key.Round == 0 || key.Attempt != j.Past+1 || kind != choirv1.RoundKind_ROUND_KIND_TRAIN {
 		return nil
@@ -42,11 +44,13 @@ func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
 	return last
 }
 
-// Adopted reports whether the round opened with groups that were prepared during the previous
-// round.
+// Adopted reports whether a masked round skipped its key exchange, because its keys and groups were
+// prepared during the previous round.
 func (r *Round) Adopted() bool { return r != nil && r.Masks != nil && r.Masks.Adopted }
 
-// adopt assigns the prepared groups to a round that has just opened, if the command includes any.
+// adopt lets a masked round that has just opened skip its key exchange. It gives the round the keys
+// and groups that were prepared during the previous round. It does nothing if the command contains
+// no prepared groups.
 func (t *transition) adopt(j *Job, r *Round, c *choirv1.OpenRound) error {
 	if c.Adopt == nil {
 		return nil

@@ -20,9 +20,10 @@ import (
 // applied under the rules of this version.
 func (s *State) Speaks() uint32 { return protocol.Of(s.Protocol) }
 
-// fieldFeatures maps each command field to the protocol feature that introduced it. Fields that are
-// not listed belong to the oldest version. So does adopt_protocol, which activates later versions.
-// Every new field must be added here, or TestNewFieldsHaveAVersion fails.
+// fieldFeatures maps each field of a Raft command to the protocol feature that introduced it.
+// Fields that are not listed are allowed in every protocol version. The adopt_protocol field is
+// deliberately not listed, because it must be usable before the version that it activates. Every
+// new field must be added here, or TestNewFieldsHaveAVersion fails.
 var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.JobSpec.protocol":        protocol.NodeRequirements,
 	"choir.v1.JobSpec.present_percent": protocol.NodeRequirements,
@@ -288,7 +289,9 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
 	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
-	if jobspec.DisablesStudent(spec) { // only coordinators need this version; nodes do not
+	// Turning off the student model requires newer coordinators but not newer nodes. It is
+	// therefore checked here instead of in SpecNeeds.
+	if jobspec.DisablesStudent(spec) {
 		return max(needed, protocol.PredictionGates.Version())
 	}
 	return needed
@@ -302,7 +305,9 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	if later > protocol.Oldest { // skip StudentNeeds, so that existing logs still replay
+	// This result deliberately ignores the version that the student model needs. Including it could
+	// reject a job that an existing log has accepted, and that log would no longer replay.
+	if later > protocol.Oldest {
 		return max(base, later)
 	}
 	label := task.LabelKind(s.GetSchema())
@@ -377,9 +382,9 @@ func fieldsNeed(m protoreflect.Message) uint32 {
 	return needed
 }
 
-// Understands returns an error if some coordinator might be unable to read an encoded command. Such
-// a command comes from a newer version of choir, or has fields of a protocol version that is not in
-// force yet.
+// Understands returns an error if some coordinator might be unable to read an encoded command. That
+// is the case if the command comes from a newer version of choir. It is also the case if the
+// command uses fields of a protocol version that the coordinators have not agreed on yet.
 func (s *State) Understands(command []byte) error {
 	c, err := DecodeCommand(command)
 	if err != nil {
@@ -397,13 +402,13 @@ func (s *State) checkProtocol(c *choirv1.Command) error {
 	return nil
 }
 
-// checksSpecContents reports whether Apply checks the contents of a job's schema and layers, as it
-// did before protocol.OpaqueSpecs.
+// checksSpecContents reports whether Apply validates a job's schema and network layers. It does so
+// only under old protocol versions, those before the feature protocol.OpaqueSpecs.
 func (s *State) checksSpecContents() bool { return !protocol.OpaqueSpecs.In(s.Speaks()) }
 
-// adoptProtocol activates a protocol version after all voters have confirmed that they support it.
-// If the voters have changed since then, the command is rejected and the leader must query them
-// again.
+// adoptProtocol switches the federation to a newer protocol version. The leader proposes this after
+// every coordinator has confirmed that it supports the version. If the list of coordinators has
+// changed since then, the command is rejected, and the leader must collect the confirmations again.
 func (t *transition) adoptProtocol(c *choirv1.AdoptProtocol) error {
 	if c.Version <= t.Speaks() || c.Voters != t.RosterVersion() {
 		return fmt.Errorf("cannot adopt protocol version %d: either it is already in force, or the set "+
@@ -431,8 +436,8 @@ func writtenByNewer(c *choirv1.Command) bool {
 		hasNewKeys(spec.GetAlgorithm(), &fedavg.Settings{})
 }
 
-// hasNewKeys reports whether b can be decoded as JSON into the target (into), but has keys that the
-// target's type does not define.
+// hasNewKeys reports whether the JSON in b has keys that the type of the into argument does not
+// define. It returns false if b cannot be decoded into that type at all.
 func hasNewKeys(b []byte, into any) bool {
 	if len(b) == 0 || json.Unmarshal(b, into) != nil {
 		return false

@@ -39,7 +39,8 @@ func (s *State) ForbidsQuery(j *Job) string {
 	return ""
 }
 
-// checkQuery rejects a query that has training settings or whose terms do not include its question.
+// checkQuery validates the submission of a query. A query must have no training settings, and its
+// job terms must include the text of the question. Other jobs must not have a question.
 func (t *transition) checkQuery(c *choirv1.SubmitJob) error {
 	asks := jobspec.IsQuery(c.Spec)
 	switch {
@@ -70,7 +71,8 @@ func checkQuerySpec(s *choirv1.JobSpec) error {
 	return nil
 }
 
-// queryReads implements Reads for a query.
+// queryReads returns the table and columns that a query reads, together with the text of its
+// question. It is the part of [Reads] that handles queries.
 func queryReads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 	j, err := jobspec.Parse(spec, nil)
 	if err != nil {
@@ -83,8 +85,8 @@ func queryReads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 // keptQueries is the number of ended queries whose results are kept.
 const keptQueries = 20
 
-// dropOldQueries deletes all ended queries except the newest keptQueries. Their audit records
-// remain. t.Jobs must be the transition's own copy.
+// dropOldQueries deletes old queries that have ended, keeping the newest keptQueries of them. Their
+// audit records remain. It modifies t.Jobs in place, so the caller must have cloned that map.
 func (t *transition) dropOldQueries() {
 	ended := slices.DeleteFunc(slices.Collect(maps.Values(t.Jobs)),
 		func(j *Job) bool { return !j.IsQuery() || !j.Ended() || j.Active() != nil })

@@ -10,14 +10,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Replaying the Raft log must reproduce every text that Apply stores. Apply therefore uses only
-// reason codes whose sentence is frozen in package reasons, and the literal texts that it passes to
+// Apply stores explanations, such as why a job failed, in the state. Replaying the Raft log must
+// reproduce these texts exactly, even in a later version of choir. Apply therefore uses only those
+// messages of package reasons whose wording never changes. Any literal text that Apply inserts into
 // them must not be reworded either.
 
 // MaxReason is the maximum length, in bytes, of the reason why a job or round ended.
 const MaxReason = 4096
 
-// Why returns the job's stored reason with its code, or nil if it has none.
+// Why returns the stored explanation of the job's state, as text and as a machine-readable code. It
+// returns nil if there is none.
 func (j *Job) Why() *reasons.Reason {
 	if j.Cause == nil {
 		return reasons.Decode(j.Reason)
@@ -25,7 +27,8 @@ func (j *Job) Why() *reasons.Reason {
 	return &reasons.Reason{Code: j.Cause.Code, Args: j.Cause.Args, Text: j.Reason}
 }
 
-// setReason replaces a job's reason. A nil r clears it.
+// setReason stores r as the explanation of a job's current state, such as why it failed. A nil r
+// clears the explanation.
 func (t *transition) setReason(j *Job, r *reasons.Reason) {
 	j.Reason, j.Cause = r.Sentence(), nil
 	if r != nil && protocol.ReasonCodes.In(t.Speaks()) {
@@ -33,8 +36,9 @@ func (t *transition) setReason(j *Job, r *reasons.Reason) {
 	}
 }
 
-// checkReason checks the size of a command's reason. It accepts any reason code, so that the result
-// does not depend on which codes this version of choir defines.
+// checkReason checks the size of the explanation in a command that ends a job or round. It
+// deliberately accepts unknown reason codes, because all versions of choir must accept the same
+// commands.
 func checkReason(c reasonpb.Message) error {
 	if size := proto.Size(c.GetCause()); size > MaxReason {
 		return fmt.Errorf("%w: the reason's code and arguments have %d bytes, but the limit is %d",

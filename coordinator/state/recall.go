@@ -13,11 +13,12 @@ import (
 )
 
 // A recall order permanently withdraws a model. It applies to every release with the same model
-// file, ends the jobs that train from the model's weights, and releases an earlier model instead.
+// file. It also ends the jobs that train from the model's weights, and releases an earlier model
+// instead.
 //
-// Nodes identify models only by file, and a copy of the model under another name is a different
-// file. Removing such a copy from the nodes therefore requires a separate recall order. No new job
-// or release may use the copy in the meantime.
+// Nodes identify a model only by its file. If the same weights were also released under another
+// model name, that copy is a different file. Removing the copy from the nodes requires a separate
+// recall order. Even without that order, no new job or release may use the copy.
 
 // Blobs returns the blob digest of each variant.
 func (r Release) Blobs() (blobs [][32]byte) {
@@ -47,7 +48,8 @@ func (s *State) checkRecall(o *audit.Order) error {
 	}
 	err := s.Orders.CheckRecall(o, of, s.Restored.number())
 	earlier := s.Orders.Recalling(o.Model, o.Version, o.Blobs...)
-	// this rule applied before protocol version 4
+	// Before protocol version 4, a release could not be recalled twice. The state had no weight
+	// digests then, so an empty s.Weights selects that old rule.
 	if err == nil && earlier != nil && len(s.Weights) == 0 {
 		return fmt.Errorf("the release was already recalled by order %d", earlier.Number)
 	}
@@ -57,7 +59,9 @@ func (s *State) checkRecall(o *audit.Order) error {
 // recall carries out a recall order that was just recorded. oldest is the lowest protocol version
 // among the nodes.
 func (t *transition) recall(o *audit.Order, oldest uint32) error {
-	first := uint64(0) // lowest recalled version; earlier ones cannot derive from it
+	// The variable first is the lowest version that this order recalls. Earlier releases cannot
+	// have been trained from the recalled model, so one of them can replace it.
+	first := uint64(0)
 	for _, r := range t.Releases[o.Model] {
 		if r.Recalled == 0 && o.Recalls(r.Model, r.Version, r.Blobs()...) {
 			r.Recalled, r.Deleted, first = o.Number, true, cmp.Or(first, r.Version)
@@ -82,10 +86,12 @@ func (s *State) recalledBy(model string, version uint64) uint64 {
 	return 0
 }
 
-// fallBack moves nodes off a recalled model by adding rollback releases, which nodes of every
-// protocol version support. Nodes with an older protocol version may be unable to read the
-// replacement, and then get a separate rollback to a release that they can read. This separate
-// rollback is added first, so newer nodes skip it.
+// fallBack makes nodes switch away from a recalled model. It publishes an earlier model again as a
+// rollback, because nodes of every protocol version support rollbacks.
+//
+// Nodes with an older protocol version may be unable to read that model. fallBack then also
+// publishes a model that they can read. This extra release gets the lower version number, so newer
+// nodes skip it.
 func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) error {
 	next, ok := t.Newest(o.Model)
 	moves := next.Recalled == o.Number || t.recalledBy(o.Model, next.Canary.After) == o.Number
@@ -118,15 +124,17 @@ func (t *transition) replacement(model string, before uint64, speaks uint32) (Re
 	})
 }
 
-// canRollBackTo reports whether a release can replace a recalled one: it must not be a canary,
-// deleted or a copy of a recalled release, and the officers' decisions must allow it.
+// canRollBackTo reports whether a release can replace a recalled one. The release must not be
+// deleted, be a canary, or have the same weights as a recalled release. The officers' decisions
+// must also allow its distribution.
 func (t *transition) canRollBackTo(r Release) bool {
 	return !r.Deleted && !r.IsCanary() && t.recallOfCopy(r.Blobs()...) == nil &&
 		t.permitRelease(r) == nil
 }
 
-// strandsNodes reports whether a recall leaves nodes with the given protocol version without a
-// later release to switch to.
+// strandsNodes reports whether a recall leaves nodes of the given protocol version (speaks) with
+// nothing to switch to. That is the case if the recalled release is the newest one that they can
+// use.
 func (s *State) strandsNodes(o *audit.Order, speaks uint32) bool {
 	last, _ := s.newest(o.Model, func(r Release) bool {
 		return protocol.Of(r.Protocol) <= speaks &&
@@ -140,11 +148,12 @@ func (t *transition) republish(r Release) error {
 	return t.addRelease(r)
 }
 
-// trainsFrom reports whether a job's next round would build on a recalled model. This includes
-// models that the job has trained from the recalled one since its last release.
+// trainsFrom reports whether a job's next round would start from a recalled model, or from a model
+// that the job has since trained from it.
 //
-// The result is normally false for an idle job, because its next run starts from the served
-// release. After a failed run, however, the job may continue from its own model.
+// The result is normally false for an idle recurring job, because its next run starts from
+// whichever release is served then. After a failed run, however, the job may continue from its own
+// model, so that model is checked.
 func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	spec := j.MustSpec()
 	switch {
@@ -153,7 +162,8 @@ func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	case o.Recalls("", 0, j.Model, j.Served, j.Best.Model), s.sharesWeights(o, j.Model):
 		return true
 	case j.Release == 0:
-		first, _ := optionalDigest("start_model", spec.StartModel) // checked at submission
+		// The error is ignored because the digest was validated when the job was submitted.
+		first, _ := optionalDigest("start_model", spec.StartModel)
 		return s.sharesWeights(o, first) ||
 			s.recalledBy(spec.Start.GetModel(), spec.Start.GetVersion()) == o.Number
 	}
@@ -181,9 +191,11 @@ func (t *transition) endRecalled(name string, o *audit.Order) error {
 	return nil
 }
 
-// endIfRecalled ends a job whose current model is a recalled one, for example because the same
-// updates have reproduced that model. It runs after a command about the job. The refused argument
-// is the command's error; if it is not nil, endIfRecalled returns it and does nothing else.
+// endIfRecalled ends a job if its current model has been recalled. This can happen long after the
+// recall, for example if training on the same data reproduces the same weights.
+//
+// It is called after a command about the job has been processed, with that command's error in the
+// refused argument. If that error is not nil, endIfRecalled just returns it.
 func (t *transition) endIfRecalled(name string, refused error) error {
 	j := t.Jobs[name]
 	if refused != nil || j.Ended() || j.Wakes > 0 {
@@ -209,9 +221,9 @@ func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 	return nil
 }
 
-// Ends reports whether the search for a release to offer the node ends at this release. It does if
-// the release was intended for the node and has been recalled. The node is then not offered any
-// earlier release.
+// Ends reports whether a coordinator must stop at this release when it searches backwards through a
+// model's releases for one to send to the node. The search stops at a recalled release that was
+// meant for the node. The node gets an earlier model only through an explicit rollback.
 func (r Release) Ends(node string) bool {
 	return r.Recalled > 0 && r.Withheld() == "" && r.Gets(node)
 }

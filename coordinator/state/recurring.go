@@ -16,12 +16,12 @@ import (
 // "resting") and then trains again from the served model. An idle job is still in state running, so
 // it can be paused, resumed and stopped like any other job.
 
-// actionRetrain starts the next run of an idle job. Only the leader can propose it, and does so
-// when the run is due.
+// actionRetrain is the ControlJob action that starts the next run of an idle recurring job. Only
+// the leader can propose it.
 const actionRetrain = "again"
 
-// actionRetrainUnreleased replaces actionRetrain in the audit record of a run that starts from the
-// job's last model even though that model was not released.
+// actionRetrainUnreleased is written to the audit log instead of actionRetrain when a run continues
+// from the previous run's unreleased model.
 const actionRetrainUnreleased = "onward"
 
 // actionRest is the action in the audit record of a job that becomes idle.
@@ -40,15 +40,19 @@ func Again(job string, time int64, term uint64) *choirv1.Command {
 func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
 	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
 	t.setReason(j, reason)
-	if j.Runs.Due > 0 { // after a trial, keep the schedule but give the nodes a minimum break
+	// The run that just ended was a trial, which must not shift the regular schedule. Keep the
+	// original due time, but let the nodes pause for at least a quarter of the interval.
+	if j.Runs.Due > 0 {
 		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: actionRest, Spec: sha256.Sum256(j.Spec)})
 }
 
 // runNow makes an idle job's next run due immediately, for example because new rows have arrived.
-// It reports whether that was allowed. It is never allowed before protocol version 4, where runs
-// have no Ending, so a replay of an old log rejects the request as it originally did.
+// It returns false and changes nothing if the job may not run early.
+//
+// Before protocol version 4, Job.Ending is empty, so runNow always returns false. Replaying an old
+// log therefore rejects such a request, as the old version of choir did.
 func (s *State) runNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Time == 0 || j.hasFixedSchedule() || s.HeldByRecall(j) {
 		return false
@@ -57,10 +61,13 @@ func (s *State) runNow(j *Job) bool {
 	return true
 }
 
-// hasFixedSchedule reports whether a job must not run more often than its terms allow. This applies
-// to approved, private and masked jobs. A private job's budget is calculated per period. In a
-// masked job, the sums of two runs in quick succession would differ by the rows of only a few
-// nodes, and could expose those rows.
+// hasFixedSchedule reports whether a job must not run before its next scheduled time. This applies
+// to three kinds of jobs:
+//
+//   - A job that an officer has approved must keep to its approved terms.
+//   - A private job's budget was calculated for a fixed number of runs per period.
+//   - In a masked job, the sums of two runs in quick succession would differ only by the new rows
+//     of a few nodes. Subtracting the sums could expose those rows.
 func (j *Job) hasFixedSchedule() bool { return j.Approved != "" || j.Declared().Guarded() }
 
 // retrain starts the next run of an idle job.
@@ -99,7 +106,8 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	if plan.Trial {
 		j.Runs.Due = j.Wakes
 	}
-	// A run that failed in its statistics round left no statistics, so start from scratch.
+	// The job has no column statistics, for example because the previous run failed while
+	// collecting them. The new run must then train from scratch, starting with a statistics round.
 	if j.Statistics.IsZero() && len(c.Baseline.GetStatistics()) == 0 && len(spec.Schema) > 0 &&
 		(j.Began > 0 || plan != review.Plan{}) {
 		plan.Anew = true
@@ -125,9 +133,9 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	return nil
 }
 
-// chooseStart sets the starting model of a run, usually that of the newest release, and returns the
-// action for the audit log. The strategy's state belongs to the last round's model, so it is
-// discarded if the run starts from a different model.
+// chooseStart sets the model from which a new run starts, which is usually the newest release. It
+// returns the name of the action to write to the audit log. If the run does not continue from the
+// last round's model, the strategy's state is discarded, because it is valid only for that model.
 func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) string {
 	if j.startsWithoutBaseline(b) {
 		return j.startWithoutBaseline()
@@ -144,13 +152,16 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Basel
 	return actionRetrain
 }
 
-// keepsUnreleasedModel reports whether a job's next run continues from the job's last model, even
-// though that model did not beat the job's own release.
+// keepsUnreleasedModel reports whether a job's next run continues from the last run's model,
+// although that model was not good enough to be released. Normally, each run starts from the served
+// release.
 //
-// Only a private job with a privacy window does so. Its runs are short and noisy, so good runs
-// often fail to beat the release. Discarding them could leave a poor release in place indefinitely.
-// If no run beats the release for a whole window, the job restarts from the release, so that a bad
-// model does not persist. The job also restarts after a rollback, which counts as a newer release.
+// This exception applies only to a private job that reads a window of recent days. Its runs are
+// short and noisy, so even a useful run often fails to beat the release. Discarding all such runs
+// could leave a poor release in place indefinitely.
+//
+// If no run beats the release for the length of one window, the job restarts from the release, so
+// that a bad model does not persist. After a rollback, the job also restarts from the release.
 func (s *State) keepsUnreleasedModel(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
 	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 || j.Statistics.IsZero() ||

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Variants of a release, in the order of an evaluation round's candidates.
+// Names of a release's variants. An evaluation round lists its model files in this order.
 const (
 	VariantFloat32     = model.VariantFloat32
 	VariantInt8        = model.VariantInt8
@@ -41,9 +41,10 @@ func Gate(spec *choirv1.JobSpec, variant string) (ppm int64, err error) {
 	return 0, fmt.Errorf("%w: unknown variant %q", ErrFormat, variant)
 }
 
-// publishRelease publishes the variants that pass their quality gates and withholds the others. The
-// gates are checked here, in exact integer arithmetic, against the committed evaluation round or
-// the evaluation on the job's public set.
+// publishRelease creates a release from a job's model. Only the variants that pass their quality
+// gates are published to the nodes. The gates are checked here, in integer arithmetic, so that
+// every coordinator gets the same result. The metrics come from the job's evaluation round or from
+// its public validation set.
 func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	j, err := t.editJob(c.Job)
 	if err != nil {
@@ -52,8 +53,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	spec := j.MustSpec()
 	model, ok := j.releasableModel(spec, c.Round)
 	spent := t.BudgetSpent(j)
-	// Nodes report only to the leader that their own privacy budgets are spent, so the leader puts
-	// that reason in the command.
+	// A private job may publish early if its nodes have spent their own privacy budgets. Nodes
+	// report this only to the leader, so it is not in the state. The leader therefore passes it in
+	// c.Spent.
 	if c.Spent != "" && j.Declared().Privacy.Protects() {
 		if err := checkText("reason", c.Spent, MaxReason); err != nil {
 			return err
@@ -76,7 +78,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if err != nil {
 		return err
 	}
-	if j.Limits.Until != 0 { // older logs have no timestamp records for releases
+	// Record the date only if the job's approval can expire. Older versions of choir recorded no
+	// date here, and their logs must replay unchanged.
+	if j.Limits.Until != 0 {
 		t.recordDate(c.TimeMs)
 	}
 	j.Unjudged = false
@@ -90,7 +94,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 			return nil
 		}
 	} else {
-		t.recordEvaluators(j, spec, 0, measured[0].Nodes) // for use by a later recurring job
+		// This job does not recur, but a later recurring job for the same model needs to know which
+		// nodes evaluated this release.
+		t.recordEvaluators(j, spec, 0, measured[0].Nodes)
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic,
@@ -102,7 +108,8 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if label := task.LabelKind(spec.Schema); label != schemas.Boolean {
 		rel.Label = label
 	}
-	if spec.Examples.GetOutputs() > 1 { // same rule as in jobspec.Task
+	// A model with several outputs is treated as a multiclass classifier, as in jobspec.Task.
+	if spec.Examples.GetOutputs() > 1 {
 		rel.Label = schemas.Category
 	}
 	for i, v := range c.Variants {
@@ -138,8 +145,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	return nil
 }
 
-// checkVariants requires a list of distinct variants that starts with float32. Published and Reason
-// must be unset, because Apply decides them.
+// checkVariants validates the variants in a PublishRelease command. They must be distinct, and
+// float32 must come first. Their Published and Reason fields must be empty, because Apply sets
+// these when it checks the quality gates.
 func checkVariants(vs []*choirv1.Variant) error {
 	if len(vs) == 0 || vs[0].Name != VariantFloat32 {
 		return fmt.Errorf("%w: the first variant of a release must be float32", ErrFormat)
@@ -159,8 +167,9 @@ func checkVariants(vs []*choirv1.Variant) error {
 	return nil
 }
 
-// variantEvaluations returns the evaluation of each variant, and of the served model if there is
-// one. They come from the job's public set, from synthetic rows or from its evaluation round.
+// variantEvaluations returns the metrics of each variant of a new release, and those of the
+// currently served model if there is one. Depending on the job, they were measured on a public
+// validation set, on synthetic rows, or by the nodes in an evaluation round.
 func (t *transition) variantEvaluations(
 	j *Job, spec *choirv1.JobSpec, c *choirv1.PublishRelease,
 ) (own []Evaluation, served Evaluation, err error) {
@@ -201,7 +210,8 @@ func (t *transition) variantEvaluations(
 	return w.Evaluations, served, nil
 }
 
-// publicEvaluations returns the evaluations of the variants on the job's public set.
+// publicEvaluations returns the metrics of each variant on the job's public validation set, as
+// given in the command.
 func (t *transition) publicEvaluations(
 	labelTask task.Task, c *choirv1.PublishRelease,
 ) ([]Evaluation, error) {

@@ -11,8 +11,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// tracksRunOutcomes reports whether the protocol in force records the Backers of models and the
-// outcomes of runs.
+// tracksRunOutcomes reports whether the current protocol version records how each run ended
+// (Job.Ending) and which nodes have evaluated each model (State.Backers).
 func (s *State) tracksRunOutcomes() bool { return protocol.RunOutcomes.In(s.Speaks()) }
 
 // decideRelease decides whether a recurring job's run replaces the served release. It returns the
@@ -27,7 +27,10 @@ func (t *transition) decideRelease(
 		return RunHeld, why
 	}
 	why = j.whyNotReleased(j.task(), served, own)
-	if why == nil && j.Plan.Margin > 0 && !j.Served.IsZero() { // the review below may overrule this
+	// The plan requires the new model to win by a margin, which only the nodes' row-by-row
+	// comparison can show. Reject the model for now. The code below overrides this if enough nodes
+	// made that comparison.
+	if why == nil && j.Plan.Margin > 0 && !j.Served.IsZero() {
 		why = reasons.New(reasons.TooFewReviews)
 	}
 	m, reviewed := j.WinnerReview(spec)
@@ -40,22 +43,22 @@ func (t *transition) decideRelease(
 	return RunReleased, nil
 }
 
-// notReleased wraps why in the reason for a run that produced no release.
+// notReleased returns the message that a run's model was not released, with why as the explanation.
 func notReleased(why *reasons.Reason) *reasons.Reason {
 	return reasons.New(reasons.NotReleased, why)
 }
 
-// compareMetrics returns a reason that shows the primary metric of the served model and of the new
-// model.
+// compareMetrics returns the message that a new model is not better than the served one. The
+// message shows the primary metric of both models.
 func compareMetrics(labelTask task.Task, served, own Evaluation) *reasons.Reason {
 	return reasons.New(reasons.NotBetter, labelTask.Figures()[0].Title,
 		decimal(served.primaryMetric(labelTask)),
 		decimal(own.primaryMetric(labelTask)))
 }
 
-// whyNotReleased returns the reason why the metrics do not justify releasing a newly trained model,
-// or nil if they do. Either the model has no primary metric, or it is no better than the served
-// model on the same rows.
+// whyNotReleased compares the metrics of a new model (own) with those of the served model on the
+// same rows. It returns nil if the new model may be released. Otherwise it returns the reason:
+// either the new model's primary metric is unknown, or the new model is not better.
 func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reasons.Reason {
 	switch {
 	case j.Served.IsZero():
@@ -68,12 +71,13 @@ func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reaso
 	return nil
 }
 
-// whyNotByReview returns the reason why the review prevents a release, or nil if the model may be
-// released. In the review, nodes compare the new model with the served model row by row.
+// whyNotByReview decides on a release using the review, in which nodes compare the new model with
+// the served model row by row. It returns nil if the new model may be released, and otherwise the
+// reason why not.
 //
-// The byFigures argument is the result of comparing only the models' metrics. It decides instead if
-// the review covers less than three quarters of the evaluating nodes or rows, for example because
-// some nodes run an older version.
+// The review may cover less than three quarters of the evaluating nodes or rows, for example
+// because some nodes run an older version. In that case, the function falls back to the byFigures
+// argument, which is the result of comparing only the models' overall metrics.
 func (j *Job) whyNotByReview(
 	m review.Model, served, own Evaluation, byFigures *reasons.Reason,
 ) *reasons.Reason {
@@ -95,12 +99,12 @@ func (j *Job) whyNotByReview(
 	return nil
 }
 
-// isSignificantlyWorse reports whether a model's primary metric is below that of the served model
-// by more than sampling noise.
+// isSignificantlyWorse reports whether a new model's primary metric is below that of the served
+// model by more than sampling noise.
 //
-// It always returns false for metrics where lower is better, such as RMSE. The row-by-row review
-// has already compared the loss in that case. Also, the error sums of two models are in different
-// units if the models use different column statistics.
+// It always returns false for error metrics such as RMSE, where lower is better. The nodes have
+// already compared the two models' errors row by row. Also, the summed errors are not comparable if
+// the models use different column statistics, because their units then differ.
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
 	before, after := served.counts(), own.counts()
 	return !labelTask.Figures()[0].Lower &&
@@ -121,7 +125,8 @@ func (e *Evaluation) effectiveSampleSize() int64 {
 	return min(positives, e.Examples-positives)
 }
 
-// describeMissedMargin describes a loss that misses the required margin, given in tenths of a
+// describeMissedMargin returns a phrase that explains that a new model's loss is not low enough
+// compared with the served model's. The margin argument is the required improvement, in tenths of a
 // standard error. Apply stores the result in the job's reason, so these texts must not be reworded.
 func describeMissedMargin(margin int32) string {
 	switch {
@@ -133,9 +138,9 @@ func describeMissedMargin(margin int32) string {
 	return "not lower"
 }
 
-// minTolerance is the decrease in the primary metric that is tolerated regardless of the number of
-// rows, in millionths. The histograms from which an AUC is computed cannot resolve smaller
-// differences.
+// minTolerance is the smallest value that noiseTolerance returns, in millionths. A smaller decrease
+// in the primary metric always counts as noise, because the histograms from which an AUC is
+// computed cannot resolve it.
 const minTolerance = 2000
 
 // noiseTolerance returns how far the primary metric may decrease by sampling noise on n rows, in

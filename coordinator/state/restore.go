@@ -27,9 +27,9 @@ func (r Restoration) number() uint64 {
 	return r.Numbers[len(r.Numbers)-1]
 }
 
-// LostIn is for an attempt number that is not in the log. If the attempt was lost because the
-// federation was restored from a backup, LostIn returns the number of that restore. Otherwise it
-// returns 0, and the attempt may still be opened later.
+// LostIn checks whether an attempt that is missing from the log was lost when the federation was
+// restored from a backup. If so, it returns the sequence number of that restore. Otherwise it
+// returns 0, which means that the attempt may still be opened later.
 func (s *State) LostIn(attempt uint32) uint64 {
 	for _, number := range s.Restored.Numbers {
 		if number > audit.RestoreOf(attempt) {
@@ -39,9 +39,12 @@ func (s *State) LostIn(attempt uint32) uint64 {
 	return 0
 }
 
-// restoreCluster replaces all coordinators with a single new one, as authorised by the root's
-// signature. Updates encrypted to the lost coordinators can no longer be decrypted, so open rounds
-// are abandoned. Later attempts and releases get higher numbers than any that nodes may have seen.
+// restoreCluster completes a restore from backup by replacing all coordinators with a single new
+// one. The command must be signed with the federation's root key.
+//
+// Open rounds are abandoned, because their updates were encrypted to the lost coordinators. Attempt
+// and release numbers jump ahead, so that they cannot collide with numbers that nodes saw after the
+// backup was made.
 func (t *transition) restoreCluster(c *choirv1.RestoreCluster) error {
 	record, err := audit.Decode(c.Record)
 	r, ok := record.(*audit.Restored)
@@ -81,15 +84,18 @@ func (t *transition) restoreCluster(c *choirv1.RestoreCluster) error {
 	return nil
 }
 
-// restoreJob abandons a job's open round without counting it as a failed attempt. New attempts get
-// higher numbers than any that nodes may have seen. The reason is stored in the state and the audit
-// log, so its text must not be reworded.
+// restoreJob updates one job after a restore from backup. It abandons the job's open round, which
+// does not count as a failed attempt. It also advances the attempt numbers beyond any that nodes
+// may have seen before the restore. The reason for abandoning the round is stored in the state and
+// the audit log, so its text must not be reworded.
 func (t *transition) restoreJob(name string, restore uint64) error {
 	j, err := t.editJob(name)
 	if err != nil {
 		return err
 	}
-	j.dropApproval() // an officer may have halted the job after the backup
+	// Require a new approval. An officer may have halted the job after the backup was made, and
+	// that decision would be lost.
+	j.dropApproval()
 	t.writeOff(j)
 	if r := j.Active(); r != nil {
 		j.Forgiven = r.Attempt

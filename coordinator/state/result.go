@@ -8,8 +8,8 @@ import (
 )
 
 // Withheld returns the reason why no variant of the release was published, or "" if at least one
-// was. All variants are compared with float32, so float32 itself is published whenever it has a
-// primary metric, such as an AUC.
+// was. The quality gates compare each variant with the float32 model. The float32 variant therefore
+// fails only if its primary metric, such as the AUC, could not be computed.
 func (r Release) Withheld() string {
 	for _, v := range r.Variants {
 		if v.Published {
@@ -55,9 +55,9 @@ func (j *Job) Notes() (notes []string) {
 	return append(notes, trend.Note(evidence, longer))
 }
 
-// SchemaNotes returns a note if nodes still serve a model from before the job's schema was updated.
-// The note is needed because the job counts the rows that its new schema does not cover, and these
-// counts do not apply to the served model.
+// SchemaNotes returns a note for the user if the job's schema has changed but nodes still serve a
+// model that uses the old schema. The job's status reports how many rows do not fit the new schema.
+// Without the note, users could assume that these counts also apply to the served model.
 func (s *State) SchemaNotes(j *Job) []string {
 	r, ok := s.Baseline(j.MustSpec())
 	first := r
@@ -79,8 +79,8 @@ func (s *State) Made(j *Job) (Release, bool) {
 	return s.Release(j.MustSpec().Model, j.Release)
 }
 
-// Result returns the version that a job has published, or 0 if none, and the reason for the job's
-// current state.
+// Result returns the version of the job's last release, or 0 if it has none or that release was not
+// published. It also returns a text that explains the job's current state.
 func (s *State) Result(j *Job) (published uint64, reason string) {
 	if made, ok := s.Made(j); ok && made.Withheld() == "" {
 		published = made.Version
@@ -88,7 +88,8 @@ func (s *State) Result(j *Job) (published uint64, reason string) {
 	return published, s.Why(j).String()
 }
 
-// Why returns the same reason as Result, including its code. It returns nil if there is no reason.
+// Why returns the explanation of a job's current state, as text and as a machine-readable code. The
+// text is the same as that of [State.Result]. Why returns nil if there is nothing to explain.
 func (s *State) Why(j *Job) *reasons.Reason {
 	own, release := s.reasonAfterRecall(j)
 	made, ok := s.Made(j)

@@ -32,7 +32,9 @@ func (t *transition) setKeep(j *Job, c *choirv1.ControlJob) error {
 		return fmt.Errorf("%w: job %s cannot keep %d models; expected 1 to 1000000",
 			ErrFormat, j.Name, c.KeepModels)
 	}
-	if t.by.person != nil && j.Keep != c.KeepModels { // older logs have no such record
+	// Log the change only if the command names the person who made it. Commands from older versions
+	// of choir name nobody, and must replay without this record.
+	if t.by.person != nil && j.Keep != c.KeepModels {
 		t.record(&audit.JobControlled{Job: j.Name, Action: ActionKeep, Spec: sha256.Sum256(j.Spec)})
 	}
 	j.Keep = c.KeepModels
@@ -74,8 +76,9 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
 	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().Guarded() {
-		// The job is unprotected now, and a job update never weakens protection, so it has always
-		// been unprotected. Nodes may therefore continue to report metrics for its releases.
+		// The job is neither masked nor private, and never was, because a change of settings cannot
+		// weaken protection. Record this in its releases, so that nodes may still report their
+		// metrics when the job is gone.
 		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })
 	}
 	if protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(j.MustSpec()) {
@@ -110,7 +113,9 @@ func (t *transition) deleteRelease(c *choirv1.DeleteRelease) error {
 	if err := t.checkDeletable(r); err != nil {
 		return err
 	}
-	if c.TimeMs > 0 && !r.Deleted { // older logs have no such record
+	// Commands from older versions of choir have no time. They wrote no audit record, so replaying
+	// them must not write one either.
+	if c.TimeMs > 0 && !r.Deleted {
 		t.recordDate(c.TimeMs)
 		t.record(&audit.ReleaseDeleted{Model: r.Model, Version: r.Version})
 	}

@@ -20,23 +20,29 @@ import (
 
 // Outcomes of a recurring job's run.
 const (
-	RunReleased  = "released"
-	RunLost      = "lost"      // the model was evaluated and was not good enough
-	RunOvertaken = "overtaken" // a person changed the served release, or must decide on it
-	RunHeld      = "held"      // too few of the earlier evaluators evaluated the new model
-	RunFailed    = "failed"
+	RunReleased = "released"
+	RunLost     = "lost" // the model was evaluated and was not good enough
+	// RunOvertaken means that the model was not released, whatever its metrics. Either a person
+	// changed the served release during the run, or a person must first decide on that release.
+	RunOvertaken = "overtaken"
+	// RunHeld means that the model was not released because too few nodes evaluated it, compared
+	// with the nodes that evaluated earlier releases.
+	RunHeld   = "held"
+	RunFailed = "failed"
 )
 
 // Ending describes how the last run of a recurring job ended. It is empty before protocol version
 // 4.
 type Ending struct {
 	Outcome string `json:",omitempty"`
-	// Time is the leader's clock when the run ended. Owed is the due time of the oldest run that
-	// has not been completed; it does not advance if a run ends as RunHeld or RunFailed. Both are
-	// in Unix milliseconds.
+	// Time is the leader's clock when the run ended. Owed is the time at which the next successful
+	// run is due. Owed stays unchanged if a run ends as RunHeld or RunFailed, so it shows how long
+	// the job has been overdue. Both are in Unix milliseconds.
 	Time, Owed int64 `json:",omitempty"`
 
-	Failed, Held uint32 `json:",omitempty"` // consecutive runs that ended as RunFailed and RunHeld
+	// Failed is the number of consecutive runs that ended as RunFailed. Held is the same count for
+	// RunHeld.
+	Failed, Held uint32 `json:",omitempty"`
 	// Interrupted is true if the job is idle because a run failed part of the way through. Resumes
 	// is true if the job will finish that run instead of starting a new one; only private jobs do
 	// so.
@@ -71,8 +77,9 @@ func (t *transition) finishRun(
 	j.retryAt(now+retryDelay(spec, j.Ending.Held), j.Runs.Due)
 }
 
-// retryAt schedules a job's next run for the later of two times. The first (at) is the time of the
-// retry. The second (due) is set only after a trial, and is the time of the next scheduled run.
+// retryAt schedules a job's retry for the time in the at argument. If the unsuccessful run was a
+// trial, the due argument is the time of the next regular run, and the job waits at least until
+// then. Otherwise due is 0.
 func (j *Job) retryAt(at, due int64) {
 	j.Wakes = max(at, due)
 	if due > j.Ending.Time {
@@ -82,11 +89,12 @@ func (j *Job) retryAt(at, due int64) {
 
 func (e Ending) overdueSince(now int64) int64 { return min(cmp.Or(e.Owed, now), now) }
 
-// fail ends a job as failed. For a recurring job, it ends only the current run and schedules a
-// retry.
+// fail marks a job as failed. For a recurring job, it normally ends only the current run and
+// schedules a retry.
 //
-// The now argument is the leader's clock in Unix milliseconds. It is 0 for a permanent failure and
-// in older logs, and fail then ends even a recurring job.
+// The now argument is the leader's clock in Unix milliseconds. If it is 0, even a recurring job
+// ends. Callers pass 0 for a permanent failure, and commands from older versions of choir have no
+// time.
 func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reasons.Reason) {
 	if now <= 0 || spec.EveryMs == 0 {
 		t.end(j, JobFailed, reason)
@@ -95,13 +103,16 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 	e := &j.Ending
 	e.Failed, e.Time, e.Owed = e.Failed+1, now, e.overdueSince(now)
 	pause := retryDelay(spec, e.Failed)
-	if j.Wakes == 0 { // otherwise the run failed before it started
+	// Wakes is 0 if a run was in progress. Otherwise the job was idle and its next run failed to
+	// start, so there is no interrupted run to record.
+	if j.Wakes == 0 {
 		e.Outcome, e.Held, e.Interrupted = RunFailed, 0, true
 		t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionFail,
 			Spec: sha256.Sum256(j.Spec)})
-		// A private job's budget covers one run per period. Until the next period, the job may
-		// therefore finish the failed run, but not start a new one. A job with shared noise may not
-		// even finish the run, because each of its attempts is charged.
+		// A private job's budget covers only one run per interval (every_ms). Within that interval,
+		// the job may resume the failed run but must not start a new one. If the nodes share the
+		// task of adding noise (a.Shared), every attempt spends budget, so the job may not even
+		// resume.
 		if a := t.Ledger.Accounts[j.Name]; a != nil {
 			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.hasOnlyVoidRounds(spec)
 			if !e.Resumes {
@@ -110,7 +121,9 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		}
 	}
 	due := j.Runs.Due
-	if j.Runs.MayTry { // a trial failed to start
+	// The job failed while it was starting a trial. Wakes still holds the time of the next regular
+	// run, so keep that time.
+	if j.Runs.MayTry {
 		due = j.Wakes
 	}
 	j.retryAt(now+pause, due)
@@ -133,17 +146,22 @@ func (t *transition) resumeRun(j *Job) {
 	t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionRetry, Spec: sha256.Sum256(j.Spec)})
 }
 
-// dropFailedRun removes the remaining rounds of a failed run from spec, before the next run is
-// added. The number of an abandoned round is not reused, because nodes may already have sent
-// updates under that number for a different model. Only the statistics round 0 is retried, unless
-// it is void.
+// dropFailedRun prepares a job for a new run after a failed one. It lowers spec.Rounds to remove
+// the rounds that the failed run did not reach.
+//
+// If the failed run abandoned a round, the new run starts at the next round number. Nodes may
+// already have sent updates for a different model under the abandoned number. Round 0 is the
+// exception, because it collects the statistics that all later rounds need. It is attempted again
+// unless it is void.
 func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	if !j.Ending.Interrupted {
 		return
 	}
 	spec.Rounds, j.Forgiven, j.Voids, j.Unjudged = 0, 0, 0, false
 	j.Ending.Interrupted = false
-	j.restartFrom(j.Model) // discard the strategy's state, which may be lost or diverged
+	// Keep the model but discard the strategy's state. That state may have caused the failure,
+	// because its blob may be lost or its values may have diverged.
+	j.restartFrom(j.Model)
 	switch last := j.Current(); {
 	case last == nil:
 	case last.Phase == PhaseAbandoned && last.Number == 0:
@@ -160,9 +178,9 @@ func (j *Job) isRoundConsumed(r *Round) bool {
 	return r.isVoid() || r.Number > 0 && r.Number <= j.Voided
 }
 
-// retryNow makes the retry of a failed run due immediately, after an operator has fixed the cause.
-// It reports whether that was allowed: a private job that cannot resume its run must wait for its
-// next period.
+// retryNow makes a job retry its failed run immediately, typically after an operator has fixed the
+// cause. It returns false and changes nothing if that is not allowed. For example, a private job
+// that cannot resume the failed run must wait for its next scheduled run.
 func (s *State) retryNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Failed == 0 || s.Ledger.Accounts[j.Name] != nil && !j.Ending.Resumes {
 		return false

@@ -9,10 +9,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Reviewable returns the indexes of the candidates that nodes compare row by row (the review) in an
-// evaluation round. These are the float32 models of the last round and of the best round, followed
-// by the served model. The result is empty if the job does not support reviews. The sets argument
-// is true if the round enables fixed sets for the job.
+// Reviewable selects the models for an evaluation round's review, in which nodes compare models row
+// by row. It returns their indexes in candidates, in this order: the last round's float32 model,
+// the best round's float32 model if the job releases its best round, and the served model if there
+// is one.
+//
+// The result is empty if the job does not support reviews. The sets argument is true if this round
+// turns on fixed sets for the job.
 func (j *Job) Reviewable(
 	spec *choirv1.JobSpec, candidates []Digest, sets bool,
 ) (reviewed []uint32, againstServed bool) {
@@ -33,7 +36,8 @@ func (j *Job) Reviewable(
 	return reviewed, againstServed
 }
 
-// openReview records which candidates a round reviews. The leader may omit the review.
+// openReview records which models the nodes compare row by row in a new evaluation round. This
+// comparison is optional, so the leader's command may list none.
 func (j *Job) openReview(spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound) error {
 	if len(c.Reviewed) == 0 {
 		return nil
@@ -47,8 +51,8 @@ func (j *Job) openReview(spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound) 
 	return nil
 }
 
-// closeReview stores the review of a closing round in the job. An evaluation round without a review
-// clears the previous one.
+// closeReview stores the results of the nodes' row-by-row model comparison in Job.Review when an
+// evaluation round closes. If the round made no such comparison, it clears Job.Review.
 func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound) error {
 	if c.Review != nil && len(r.Reviewed) == 0 {
 		return fmt.Errorf("%w: the command has a review, but round %d did not request one",
@@ -67,9 +71,10 @@ func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound
 	return nil
 }
 
-// WinnerPlace returns the index in Review.Models of the model that [Job.Winner] returns, and
-// whether the last entry in Review.Models is the served model. ok is false unless the run's
-// evaluation round has closed with a review.
+// WinnerPlace finds the model that is proposed for release ([Job.Winner]) in the results of the
+// nodes' row-by-row comparison. It returns the model's index in Review.Models. againstServed is
+// true if the last element of Review.Models is the served model. ok is false unless the run's
+// evaluation round has closed with such a comparison.
 func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool) {
 	w, _, ok := j.Winner(spec)
 	if !ok || j.Review == nil {
@@ -80,8 +85,9 @@ func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool
 	return max(at, 0), r.AgainstServed, at >= 0 && len(r.Reviewed) == len(j.Review.Models)
 }
 
-// WinnerReview returns the review results for the model that [Job.Winner] returns, and false if
-// there is no review. The result's Nodes is 0 if the model was not compared with a served model.
+// WinnerReview returns the results of the nodes' row-by-row comparison for the model that is
+// proposed for release ([Job.Winner]). It returns false if there was no such comparison. The
+// result's Nodes field is 0 if there was no served model to compare with.
 func (j *Job) WinnerReview(spec *choirv1.JobSpec) (review.Model, bool) {
 	at, _, ok := j.WinnerPlace(spec)
 	if !ok {

@@ -22,16 +22,19 @@ import (
 // Canary determines which nodes receive a release. The zero value means all nodes.
 type Canary struct {
 	Percent uint32 // percentage of the nodes that receive the release
-	After   uint64 // version that the other nodes keep
-	Last    Digest // highest canaryTicket of the nodes that receive the release
+	// After is the version of the earlier release, which the nodes outside the canary keep serving.
+	After uint64
+	// Last is the cut-off for selecting nodes. A node receives the release if its hash from
+	// canaryTicket is at most Last.
+	Last Digest
 }
 
 // maxCanaryPercent is the maximum percentage of the nodes that can receive a canary.
 const maxCanaryPercent = 99
 
-// minCanaryNodes is the minimum number of nodes that receive a canary, provided that there are more
-// nodes than that. A canary on one node would be useless, because feedback from a single node is
-// never shown.
+// minCanaryNodes is the minimum number of nodes that receive a canary, unless this would leave no
+// node on the previous release. A canary on one node would be useless, because results from a
+// single node are never shown.
 const minCanaryNodes = 2
 
 // IsCanary reports whether only some nodes receive the release.
@@ -46,9 +49,12 @@ func (r Release) Gets(node string) bool {
 	return bytes.Compare(ticket[:], r.Canary.Last[:]) <= 0
 }
 
-// canaryTicket returns the pseudo-random hash by which nodes are selected for a canary. It is the
-// same for all canaries that follow the same release. A job that releases several canaries in a row
-// therefore sends them to the same nodes, and never reaches all nodes this way.
+// canaryTicket returns a pseudo-random hash for a node. The nodes with the lowest hashes receive a
+// canary.
+//
+// The hash depends on the last fully rolled-out version (after), not on the canary's own version.
+// Several canaries in a row therefore go to the same nodes, and cannot gradually spread to all
+// nodes.
 func canaryTicket(model string, after uint64, node string) Digest {
 	var w canon.Writer
 	w.String("choir/canary/v1")
@@ -78,11 +84,11 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 	return c
 }
 
-// canaryCandidates returns the nodes that may be selected for a canary. These are the nodes that
-// recently trained in the release's job. That may not be enough: the job of a pushed model, for
-// example, may have no participants. In that case, the participants in the jobs of earlier releases
-// are added, newest release first. If there are still too few, it returns all nodes. Revoked nodes
-// are always excluded.
+// canaryCandidates returns the nodes from which the recipients of a canary are selected. It starts
+// with the nodes that recently trained in the release's job. There may be too few of these, for
+// example if the model was uploaded instead of trained. It then adds the nodes that trained the
+// model's earlier releases, newest release first. If there are still too few, it returns all nodes.
+// Revoked nodes are always excluded.
 func (s *State) canaryCandidates(model, job string) (names []string) {
 	revoked := func(name string) bool { return s.Nodes[name].Revoked }
 	jobs := []string{job}
@@ -177,9 +183,10 @@ func (t *transition) whyNoRollback(old Release) string {
 	return ""
 }
 
-// mayBeSuperseded reports whether a release was made before the federation was last restored from a
-// backup. If so, nodes may be serving a later release that is missing from the backup. Only a
-// release with a higher version can replace that lost release.
+// mayBeSuperseded reports whether nodes may be serving a newer release than r that the coordinators
+// have lost. This is possible if r was made before the last restore from backup. Rolling back to r
+// is then useful even if r appears to be the newest release, because the rollback gets a higher
+// version than the lost release.
 func (s *State) mayBeSuperseded(r Release) bool {
 	return protocol.RestoredRollbacks.In(s.Speaks()) &&
 		r.Version <= audit.NumbersAfter(s.Restored.number())

@@ -16,10 +16,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// EarlierRoot is a root certificate that has been replaced by a rotation.
+// EarlierRoot is a former root certificate of the federation, which was replaced when the root key
+// was rotated.
 type EarlierRoot struct {
-	Root  []byte // certificate, DER
-	Cross []byte // cross certificate for the next root, issued by this root
+	Root []byte // certificate, DER
+	// Cross is a certificate for the next root key, signed with this one. It lets a machine that
+	// trusts only this root verify the next.
+	Cross []byte
 	// Retired is true if the certificates that this root issued to people and nodes are no longer
 	// valid.
 	Retired bool `json:",omitempty"`
@@ -27,7 +30,9 @@ type EarlierRoot struct {
 
 // Officer describes an officer's key.
 type Officer struct {
-	Name     string `json:",omitempty"` // empty if the key was set when the federation was created
+	// Name is the officer's name. It is empty for keys that were registered when the federation was
+	// created.
+	Name     string `json:",omitempty"`
 	Replaced bool   `json:",omitempty"` // the key was replaced and is no longer valid
 }
 
@@ -39,8 +44,9 @@ func (s *State) FoundingRoot() []byte {
 	return s.Root
 }
 
-// Crosses returns the cross certificates, newest first. They are appended to each certificate chain
-// for verifiers that trust only an earlier root.
+// Crosses returns the cross certificates, newest first. In a cross certificate, a former root key
+// certifies its successor. They are appended to each certificate chain, so that a machine that
+// trusts only a former root can still verify the chain.
 func (s *State) Crosses() (out [][]byte) {
 	for _, r := range slices.Backward(s.Roots) {
 		out = append(out, r.Cross)
@@ -48,8 +54,8 @@ func (s *State) Crosses() (out [][]byte) {
 	return out
 }
 
-// Shown returns the certificate chain that a coordinator presents, including the cross
-// certificates.
+// Shown returns the certificate chain that a coordinator presents to others. If the root key has
+// been rotated, the chain includes the certificates from [State.Crosses].
 func (s *State) Shown(c Coordinator) [][]byte {
 	if len(s.Roots) == 0 {
 		return c.Chain
@@ -57,7 +63,8 @@ func (s *State) Shown(c Coordinator) [][]byte {
 	return append(slices.Clone(c.Chain), s.Crosses()...)
 }
 
-// Retired reports whether the root with this fingerprint was retired.
+// Retired reports whether a fingerprint belongs to a former root certificate that is no longer
+// trusted for the certificates of people and nodes.
 func (s *State) Retired(fingerprint string) bool {
 	return slices.ContainsFunc(s.Roots,
 		func(r EarlierRoot) bool { return r.Retired && seal.Fingerprint(r.Root) == fingerprint })
@@ -81,7 +88,8 @@ func (s *State) OfficerKeys() (out [][]byte) {
 	return out
 }
 
-// pinOfficers adds the officers' keys that the genesis command lists.
+// pinOfficers registers the initial privacy officers when the federation is created. It adds the
+// digests of their keys to the state and to the first audit record.
 func (t *transition) pinOfficers(keys [][]byte, record *audit.Genesis) error {
 	for i, key := range keys {
 		d, err := digest("officer's key", key)
@@ -97,12 +105,12 @@ func (t *transition) pinOfficers(keys [][]byte, record *audit.Genesis) error {
 	return nil
 }
 
-// rotateRoot replaces the root certificate. Both the old and the new root must have signed the
-// change. Audit verification applies the same rule to the record.
+// rotateRoot replaces the federation's root certificate. Both the old and the new root key must
+// have signed the change. Verifying the audit log later repeats this check.
 func (t *transition) rotateRoot(c *choirv1.RotateRoot) error {
 	if bytes.Equal(c.Root, t.Root) && len(t.Roots) > 0 &&
 		bytes.Equal(t.Roots[len(t.Roots)-1].Cross, c.Cross) {
-		return nil // already rotated
+		return nil // this rotation has already been applied
 	}
 	old, err := digest("old", c.Old)
 	if err := cmp.Or(err, checkTime(c.TimeMs)); err != nil {
@@ -131,7 +139,9 @@ func (t *transition) rotateRoot(c *choirv1.RotateRoot) error {
 		EarlierRoot{Root: t.Root, Cross: c.Cross, Retired: c.Retire})
 	t.Root, t.Voters = c.Root, t.index
 	t.Coordinators = slices.Clone(t.Coordinators)
-	for i, e := range c.Coordinators { // CheckRotation verified that the two lists match
+	// CheckRotation has verified that the command lists the same coordinators as the state, so
+	// their indexes match.
+	for i, e := range c.Coordinators {
 		t.Coordinators[i].Chain, t.Coordinators[i].Issuer = e.Chain, e.Issuer
 	}
 	if c.Retire {
@@ -158,8 +168,9 @@ func (t *transition) coordinatorKeys() (map[string]audit.Keys, error) {
 	return out, nil
 }
 
-// revokeUnusedTokens revokes the tokens that have not been used. They identify the federation by
-// the retired root, so their holders would trust anybody who presents that root.
+// revokeUnusedTokens revokes all unused join tokens when the old root key is retired. The tokens
+// contain that key's fingerprint, so a machine that joined with one would still trust anybody who
+// has the old key.
 func (t *transition) revokeUnusedTokens() {
 	t.Tokens = maps.Clone(t.Tokens)
 	for id, token := range t.Tokens {
@@ -180,7 +191,7 @@ func (t *transition) renewCoordinator(c *choirv1.RenewCoordinator) error {
 	}
 	was := t.Coordinators[i]
 	if slices.EqualFunc(was.Chain, e.Chain, bytes.Equal) && bytes.Equal(was.Issuer, e.Issuer) {
-		return nil // already renewed
+		return nil // the coordinator already has these certificates
 	}
 	if err := checkTime(c.TimeMs); err != nil {
 		return err
@@ -213,7 +224,8 @@ func (t *transition) renewCoordinator(c *choirv1.RenewCoordinator) error {
 	return nil
 }
 
-// admitOfficer adds an officer's key, as authorised by the root's signature.
+// admitOfficer registers the key of a new privacy officer. The command must be signed with the
+// federation's root key.
 func (t *transition) admitOfficer(c *choirv1.AdmitOfficer) error {
 	key, err := digest("officer's key", c.Key)
 	if err != nil {
@@ -227,7 +239,7 @@ func (t *transition) admitOfficer(c *choirv1.AdmitOfficer) error {
 		Signature: c.Signature}
 	if o, ok := t.Officers[key.String()]; ok && !o.Replaced &&
 		(replaces.IsZero() || t.Officers[replaces.String()].Replaced) {
-		return nil // already admitted
+		return nil // this officer's key is already registered
 	}
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil {

@@ -20,9 +20,9 @@ func (s *State) PresentRoster() audit.Roster {
 	return r
 }
 
-// extendChain appends the current roster to RosterChain, unless it is already there. The initial
-// roster is not added: the chain lets nodes verify a roster from an older one, and no older one
-// exists.
+// extendChain appends the current roster to RosterChain, unless it is already there. Nodes use the
+// chain to verify each roster from the one before it. The initial roster has no predecessor, so it
+// is not added.
 func (t *transition) extendChain(resignation []byte) {
 	n := len(t.RosterChain)
 	if !protocol.RosterChain.In(t.Speaks()) || t.Voters == 0 ||
@@ -48,7 +48,7 @@ func (t *transition) signRoster(c *choirv1.SignRoster) error {
 			c.Version, c.Signer)
 	}
 	if r.SignatureOf(c.Signer) != nil {
-		return nil // already signed
+		return nil // this coordinator has already signed the roster
 	}
 	r.Signatures = append(slices.Clone(r.Signatures), sig)
 	slices.SortStableFunc(r.Signatures,

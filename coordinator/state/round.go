@@ -41,8 +41,8 @@ func (t *transition) editRound(key *choirv1.RoundKey, phases ...string) (*Job, *
 	return j, j.editLastRound(), nil
 }
 
-// cutRound ends the collection of updates. Only updates that were committed before this command
-// count.
+// cutRound ends a round's collection of updates. An update that is committed to the Raft log after
+// this command is not included in the round.
 func (t *transition) cutRound(c *choirv1.CutRound) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen)
 	if err != nil {
@@ -65,9 +65,10 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 	return nil
 }
 
-// charge charges a round to the nodes' budgets before any of its results are revealed. Nodes whose
-// updates the coordinators can read spend the budget that they had reserved. The reservations of
-// the other nodes are released.
+// charge updates the nodes' budgets for a round, before any of the round's results are revealed.
+// When a training round opens, it reserves one round of budget for each invited node. charge
+// releases all these reservations. It then adds one spent round to each node whose update the
+// coordinators can now read.
 func (t *transition) charge(c *choirv1.Charge) error {
 	j, r, err := t.editRound(c.Key, PhaseCut)
 	if err != nil {
@@ -168,15 +169,17 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return err
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && protocol.CompactState.In(t.Speaks()) {
-		r.dropHistograms() // the AUC is already computed, and gates use only evaluation rounds
+		// Remove the histograms to save space. The round's AUC has already been computed from them,
+		// and quality gates need only the histograms of evaluation rounds.
+		r.dropHistograms()
 	}
 	t.roundEnded(j, r)
 	return nil
 }
 
-// roundEnded cleans up after a round has ended. It releases the round's epoch keys, applies a
-// pending regrouping, and stops the job if that was requested. r must be a copy that editRound
-// returned.
+// roundEnded cleans up after a round has ended. It drops the epoch keys that no round needs any
+// more. If an operator has asked to dissolve the job's fixed sets or to stop the job, it does that
+// now. r must be a copy that editRound returned.
 func (t *transition) roundEnded(j *Job, r *Round) {
 	r.Epochs = nil
 	t.forgetEpochs()
@@ -186,7 +189,8 @@ func (t *transition) roundEnded(j *Job, r *Round) {
 }
 
 // strategyState returns the blob of the strategy's state for the next round, or zero if the
-// algorithm keeps no state. A legacy job never has any.
+// algorithm keeps no state. Jobs in the legacy format, which have no algorithm settings, never keep
+// such state.
 func strategyState(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound) (Digest, error) {
 	if len(c.StrategyState) > 0 &&
 		(jobspec.IsLegacy(spec) || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN) {
@@ -247,8 +251,8 @@ func (t *transition) evaluations(
 	return out, nil
 }
 
-// abandonRound ends an attempt without a result. If it was the last allowed attempt, the job fails,
-// or only its run if the job is recurring.
+// abandonRound ends an attempt without a result. If the round has no attempts left, the job fails.
+// For a recurring job, only the current run fails.
 func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	j, r, err := t.editRound(c.Key, PhaseOpen, PhaseCut, PhaseCharged)
 	if err != nil {
@@ -283,14 +287,17 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
-	// An attempt that invited a node with a spent budget is exempt. An honest node reports a spent
-	// budget only once, so the number of nodes limits these exemptions. Otherwise a Byzantine node
-	// could prevent the job from ever failing.
+	// An attempt does not count toward max_attempts if it was only waiting for certain nodes
+	// (c.Waits), or if it invited a node whose privacy budget was spent. The second exemption is
+	// granted at most as many times as there are nodes, because an honest node reports a spent
+	// budget only once. Without this limit, a Byzantine node could make the job retry forever.
 	if c.Waits || c.Spent && j.Declared().Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}
-	if r.Adopted() { // exempt: groups prepared in advance may fail where new ones would not
+	// An attempt does not count either if its secure aggregation groups were prepared during the
+	// previous round. It may have failed only because these groups were out of date.
+	if r.Adopted() {
 		j.Forgiven = max(j.Forgiven, r.Attempt)
 	}
 	if tries := r.Attempt - max(j.Forgiven, j.Past); tries >= spec.MaxAttempts {

@@ -20,23 +20,31 @@ import (
 
 // Runs holds the history of a recurring job's runs that is needed to plan the next ones.
 type Runs struct {
-	Trials int   `json:",omitempty"` // number of trials since the last scheduled run
-	Due    int64 `json:",omitempty"` // during a trial: due time of the next scheduled run
-	MayTry bool  `json:",omitempty"` // the job is idle, and a trial may start right away
+	// Trials is the number of trial runs since the last regularly scheduled run.
+	Trials int `json:",omitempty"`
+	// Due is set during a trial run. It holds the time of the next regularly scheduled run, in Unix
+	// milliseconds.
+	Due int64 `json:",omitempty"`
+	// MayTry is true if the job is idle and the leader may start a trial run immediately.
+	MayTry bool `json:",omitempty"`
 
 	review.Memory
 }
 
-// Limits on the Margin of a run's plan and on the length of its Why text.
+// Limits on two fields of review.Plan: the improvement that a new model must show (Margin), and the
+// length of the plan's explanation (Why).
 const (
 	maxMargin      = 1000 // in tenths of a standard error
 	maxReasonBytes = 512  // in bytes
 )
 
-// RunsByPlan reports whether a job's runs may have plans (see review.Plan). The job must be
-// recurring and have a schema, and nodes must evaluate its models. Private jobs are excluded
-// because they run on a fixed schedule. Jobs with public validation rows are excluded because only
-// nodes can determine which of their rows are the newest.
+// RunsByPlan reports whether the leader may give each of a job's runs a plan, which selects for
+// example the rows to train on (see review.Plan). The job must be recurring and have a schema, and
+// nodes must evaluate its models.
+//
+// Private jobs have no plans, because they run on a fixed schedule. Jobs that are evaluated on a
+// public validation set have none either. A plan may restrict the evaluation to the newest rows,
+// and only nodes can determine which rows those are.
 func (s *State) RunsByPlan(j *Job) bool {
 	spec := j.MustSpec()
 	return protocol.RunPlans.In(s.Speaks()) && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
@@ -79,8 +87,9 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	return fmt.Errorf("plan a run of job %s: %w", j.Name, err)
 }
 
-// numberRun assigns round numbers to a new run. They are higher than any that the job has used. It
-// updates spec.Rounds and returns the value for Job.Began.
+// numberRun assigns round numbers to a new run, starting above all numbers that the job has used.
+// It sets spec.Rounds to the run's last training round. The result is the new value for Job.Began:
+// the number before the run's first training round, or 0 if the run has no plan.
 func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (began uint64) {
 	if p == (review.Plan{}) {
 		spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
@@ -89,21 +98,26 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	if last := j.Current(); last != nil {
 		began = last.Number
 		if last.Masks != nil && (last.Attempt <= j.Past || last.Masks.Skipped) {
-			began += uint64(j.Past) // nodes may have unmasked rounds that were lost in a restore
+			// The federation was restored from a backup. Nodes may have unmasked later rounds that
+			// the backup does not contain, so skip far beyond their numbers.
+			began += uint64(j.Past)
 		}
 	}
 	if p.Anew || began == 0 {
 		began++
 	}
-	if began+spec.EveryRounds == spec.Rounds { // each run needs a distinct specification
+	// Each run must have a different specification from the previous run. If Rounds would stay the
+	// same, skip one round number.
+	if began+spec.EveryRounds == spec.Rounds {
 		began++
 	}
 	spec.Rounds = began + spec.EveryRounds
 	return began
 }
 
-// checkExtended validates a job's specification after rounds were added. A recurring job never
-// ends, so for such a job the limit on rounds applies only to the rounds added at one time.
+// checkExtended validates a job's specification after rounds were added to it. A recurring job's
+// total number of rounds grows without bound. For such a job, the maximum number of rounds
+// therefore applies only to the newly added rounds.
 func (s *State) checkExtended(j *Job, spec *choirv1.JobSpec, added uint64) error {
 	if protocol.EndlessJobs.In(s.Speaks()) && spec.EveryMs > 0 {
 		spec = proto.CloneOf(spec)
@@ -126,7 +140,9 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 		return
 	}
 	j.Plan, j.Began, j.Forgiven = p, began, 0
-	j.Strategy = Digest{} // nodes discard their strategy state too when Began changes
+	// The run starts with an empty strategy state. Nodes discard their own part of that state when
+	// they see that Began has changed.
+	j.Strategy = Digest{}
 	record := &audit.RunPlanned{Job: j.Name, Began: began, Anew: p.Anew, Trial: p.Trial,
 		Train: audit.Window(p.Train), Judge: audit.Window(p.Judge), Margin: int64(p.Margin), Why: p.Why}
 	if p.Anew {
@@ -136,9 +152,9 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 	t.record(record)
 }
 
-// keepsWeights reports whether a job's network started from weights that were supplied to it. Such
-// a job keeps its current weights even in a run from scratch, because the nodes' rows may not be
-// enough to learn them again.
+// keepsWeights reports whether a job keeps its current weights in a run that would otherwise train
+// from scratch. This applies to a network that started from pretrained weights or from an external
+// trainer's model. The nodes' rows may not be enough to learn those weights again.
 func (s *State) keepsWeights(j *Job, spec *choirv1.JobSpec) bool {
 	family := j.Declared().Family
 	return family.Has(capability.Gradients) && (s.pretrained(spec) || family.Has(capability.Trainer))
@@ -170,7 +186,8 @@ func (t *transition) resetModel(j *Job, spec *choirv1.JobSpec) {
 	j.Statistics, j.From, j.Steps = Digest{}, Digest{}, nil
 }
 
-// firstRound returns the number of the current run's first round, or 0 if the run has no plan.
+// firstRound returns the number of the current run's first round. This number is tracked only for
+// runs with a plan (Job.Plan); for other runs, the result is 0.
 func (j *Job) firstRound() uint64 {
 	if j.Began == 0 || j.Plan.Anew {
 		return j.Began

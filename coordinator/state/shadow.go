@@ -9,13 +9,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Shadow is the rounded copy of a job's model that nodes train from when the job uses the adaptive
-// codec. Nodes update their copy by downloading small differences. For tree models, the shadow is
-// the model itself. Shadow is zero if nodes download the whole model.
+// Shadow is a rounded copy of a job's model. If the job uses the adaptive codec, nodes train from
+// this copy, because they can keep it up to date by downloading small patches instead of the whole
+// model. Tree models need no rounding, so their copy is the model itself. Shadow is zero if nodes
+// download the whole model in each round.
 type Shadow struct {
-	Blob Digest // model file of the rounded copy
-	// Chain holds the most recent patches that led to this copy, oldest first. Their total size is
-	// less than that of the model file.
+	Blob Digest // blob of the rounded model's file
+	// Chain holds the most recent patches that produced this version of the rounded model, oldest
+	// first. Older patches are dropped once downloading them would be no cheaper than downloading
+	// the whole model.
 	Chain []Difference `json:",omitempty"`
 }
 
@@ -90,8 +92,8 @@ func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	return nil
 }
 
-// smallerThanFile returns as many of the newest patches in a chain as possible, such that they are
-// together smaller than the full model file. The file argument is that file's size in bytes.
+// smallerThanFile trims a chain of patches from the oldest end, until the remaining patches
+// together are smaller than the full model file. The file argument is that file's size in bytes.
 func smallerThanFile(chain []Difference, file uint64) []Difference {
 	start, sum := len(chain), uint64(0)
 	for start > 0 && len(chain)-start < shadow.MaxChain && sum+chain[start-1].Bytes < file {

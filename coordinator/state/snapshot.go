@@ -37,10 +37,11 @@ func encodeHeader(body []byte) []byte {
 // formatPattern extracts the format version from the first line of a snapshot.
 var formatPattern = regexp.MustCompile(`^choir state ([0-9]{1,9}) `)
 
-// Decode decodes the output of [State.Encode]. It rejects damaged data, and a state that violates
-// an invariant that Apply relies on. It recomputes the audit log's root hash. The error wraps
-// ErrNewer if the snapshot has another format version, unknown fields, or a protocol version that
-// this version of choir does not support.
+// Decode decodes the output of [State.Encode] and recomputes the audit log's root hash. It returns
+// an error if the data is damaged or the state is inconsistent.
+//
+// The error wraps ErrNewer if a newer version of choir appears to have written the snapshot: it has
+// another format version, unknown fields or an unsupported protocol version.
 func Decode(b []byte) (*State, error) {
 	line, body, _ := bytes.Cut(b, []byte("\n"))
 	if m := formatPattern.FindSubmatch(line); m != nil && string(m[1]) != "1" {
@@ -144,7 +145,9 @@ func (s *State) checkJob(name string, j *Job) error {
 
 func (s *State) checkRound(r *Round) error {
 	if r.Accepted == nil {
-		return nil // its details were dropped
+		// This is an old round whose node lists were removed to save space, so there is nothing to
+		// check.
+		return nil
 	}
 	enrolled := func(name string) bool { _, ok := s.Nodes[name]; return ok }
 	strangers := slices.ContainsFunc(r.Cohort, func(name string) bool { return !enrolled(name) })

@@ -31,9 +31,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// KeepRounds is the number of a job's recent closed rounds whose details, such as the accepted
-// updates, stay in the state. The same number applies to abandoned attempts. Coordinators need
-// these details to issue receipts and refusals.
+// KeepRounds is the number of a job's recent rounds for which the state keeps full details, such as
+// the list of accepted updates. At most this many abandoned attempts keep their details too.
+// Coordinators need the details to tell a node whether its update was accepted.
 const KeepRounds = 8
 
 // Digest is a SHA-256 digest. Snapshots encode it in hex.
@@ -65,10 +65,12 @@ type State struct {
 	Coordinators []Coordinator
 	Tokens       map[string]Token
 	Nodes        map[string]Node
-	Roster       uint64 // incremented when a node is added or revoked
-	Jobs         map[string]*Job
-	Releases     map[string][]Release // by model name, version 1 first
-	Log          audit.Log
+	// Roster is the version of the list of nodes. It is incremented when a node is added or
+	// revoked.
+	Roster   uint64
+	Jobs     map[string]*Job
+	Releases map[string][]Release // Releases maps each model's name to its releases, oldest first.
+	Log      audit.Log
 
 	// Voters is the Raft index of the last change to the coordinators or their certificates. It is
 	// 0 if they have not changed since the federation was created.
@@ -82,8 +84,10 @@ type State struct {
 	// Protocol is the protocol version in force, where 0 means version 1. Use Speaks to read it.
 	Protocol uint32 `json:",omitempty"`
 
-	Roots    []EarlierRoot      `json:",omitempty"` // replaced roots, oldest first
-	Officers map[string]Officer `json:",omitempty"` // keyed by the hex SHA-256 of the public key
+	// Roots holds the federation's former root certificates, oldest first.
+	Roots []EarlierRoot `json:",omitempty"`
+	// Officers holds the privacy officers, keyed by the hex SHA-256 digest of their public keys.
+	Officers map[string]Officer `json:",omitempty"`
 
 	Restored Restoration `json:",omitzero"`
 	// RosterChain holds every list of coordinators since protocol version 3, oldest first.
@@ -94,36 +98,44 @@ type State struct {
 	Day    int64        `json:",omitempty"` // last date in the audit log, in days since 1970
 
 	Orders audit.Orders `json:",omitempty"`
-	Named  bool         `json:",omitempty"` // true once every action must record who took it
+	// Named is true once the audit log has recorded the person behind an action. From then on,
+	// every action by a person must be recorded with that person's name.
+	Named bool `json:",omitempty"`
 
 	// Weights maps the hex digest of a model file to the digest of the weights in it. It covers the
 	// variants of releases and the initial models of jobs.
 	Weights map[string]Digest `json:",omitempty"`
 
-	Backers map[string]Backers `json:",omitempty"` // nodes that evaluated each model, by model name
+	// Backers maps each model's name to the nodes that have evaluated its releases.
+	Backers map[string]Backers `json:",omitempty"`
 
-	Tables map[string]TableReports `json:",omitempty"` // by Job.Table
+	// Tables records which nodes have sent unmasked reports on each table, and which fixed sets
+	// exist for it. The key is Job.Table.
+	Tables map[string]TableReports `json:",omitempty"`
 }
 
 // Coordinator describes a coordinator that is a voting member of the Raft group.
 type Coordinator struct {
 	Name    string
 	Address string
-	Chain   [][]byte // identity certificate, leaf first
+	Chain   [][]byte // certificate chain for its identity, leaf first
 	Epoch   EpochKey // newest epoch key; zero until one is announced
 
-	Issuer []byte     `json:",omitempty"` // issuing certificate, DER; empty for initial coordinators
-	Epochs []EpochKey `json:",omitempty"` // older keys that open rounds still use, oldest first
+	// Issuer is the DER certificate with which the coordinator issues other certificates. It is
+	// empty for the coordinators that the federation was created with.
+	Issuer []byte `json:",omitempty"`
+	// Epochs holds the coordinator's older epoch keys that open rounds still use, oldest first.
+	Epochs []EpochKey `json:",omitempty"`
 }
 
-// Join is a machine's request to become a coordinator. It stays pending until the root has
-// certified the machine's keys.
+// Join is a machine's request to become a coordinator. It stays pending until the holder of the
+// federation's root key has issued certificates for the machine's keys.
 type Join struct {
 	Token     string
 	Address   string
-	Key       []byte // Ed25519 public key for its identity certificate
-	IssuerKey []byte // Ed25519 public key for its issuing certificate
-	Time      int64  // Unix milliseconds
+	Key       []byte // Ed25519 public key that identifies the machine
+	IssuerKey []byte // Ed25519 public key with which it will issue certificates
+	Time      int64  // time of the request, in Unix milliseconds
 }
 
 // EpochKey is a coordinator's short-lived public key, to which nodes encrypt their updates. It is
@@ -140,8 +152,10 @@ type Node struct {
 	Token    string
 	Labels   map[string]string
 	Reserved uint32 // number of open training rounds that have invited the node
-	Spent    uint32 // number of training rounds charged to the node
-	Revoked  bool   `json:",omitempty"`
+	// Spent is the number of training rounds that have used an update from the node. A job's
+	// budget_rounds setting limits it.
+	Spent   uint32
+	Revoked bool `json:",omitempty"`
 	// Withdrawn is the index of the audit record with which the node left the federation, or 0 if
 	// it has not left. A node that has left is also Revoked.
 	Withdrawn uint64 `json:",omitempty"`
@@ -158,37 +172,50 @@ type Release struct {
 	// Protocol is the oldest protocol version that a node must support to serve the release. 0
 	// means version 1.
 	Protocol uint32 `json:",omitempty"`
-	Deleted  bool   `json:",omitempty"` // its files were deleted; the version is not reused
-	// Recalled is the number of the order that recalled this release or another one with the same
-	// model file, or 0. A recalled release is also Deleted.
+	// Deleted is true if the release's model files were deleted. Its version number is never
+	// reused.
+	Deleted bool `json:",omitempty"`
+	// Recalled is the number of the recall order that applies to this release, or 0 if there is
+	// none. An order applies to all releases with the same model file. A recalled release is also
+	// Deleted.
 	Recalled uint64 `json:",omitempty"`
 	// Label is the kind of label that the model predicts. Empty means boolean.
 	Label schemas.Kind `json:",omitempty"`
 	// MadeUp is true if the variants were evaluated on synthetic rows.
 	MadeUp bool `json:",omitempty"`
 
-	From   uint64 `json:",omitempty"` // for a rollback, the version that it restores; otherwise 0
-	By     string `json:",omitempty"` // operator who requested the rollback, if any
-	Canary Canary `json:",omitzero"`  // which nodes receive it; zero means all
+	// From is set if the release is a rollback. It is the earlier version whose model is released
+	// again.
+	From uint64 `json:",omitempty"`
+	By   string `json:",omitempty"` // operator who requested the rollback, if any
+	// Canary selects the nodes that receive the release. The zero value means all nodes.
+	Canary Canary `json:",omitzero"`
 
-	Train review.Window `json:",omitzero"` // the rows that the model was trained on
-	Judge review.Window `json:",omitzero"` // the validation rows that it was evaluated on
+	// Train selects the recent rows on which the model was trained. The zero value means all rows.
+	Train review.Window `json:",omitzero"`
+	// Judge selects the recent validation rows on which the model was evaluated. The zero value
+	// means all validation rows.
+	Judge review.Window `json:",omitzero"`
 	// Time is when a recurring job first released this model, in Unix milliseconds, or 0 if
 	// unknown.
 	Time int64 `json:",omitempty"`
 
-	Personalise bool `json:",omitempty"` // nodes train a personal model from this release
-	// WasPlain is true if the release's job has been deleted and was neither masked nor private. It
-	// is recorded from protocol version 4 on.
+	// Personalise is true if each node should adapt this release to its own rows.
+	Personalise bool `json:",omitempty"`
+	// WasPlain is set when the job that made the release is deleted. It is true if that job was
+	// neither masked nor private. It is recorded from protocol version 4 on.
 	WasPlain bool `json:",omitempty"`
-	// WasPrivate is true if the release's job has been deleted and State.IsPrivate was true for the
-	// release. It is recorded from protocol version 5 on.
+	// WasPrivate is set when the job that made the release is deleted. It is true if the model was
+	// trained entirely with differential privacy (see State.IsPrivate). It is recorded from
+	// protocol version 5 on.
 	WasPrivate bool `json:",omitempty"`
 
-	Encoders []Digest `json:",omitempty"` // blobs of the text encoders that its models need
+	// Encoders holds the blobs of the text encoders that a node needs to serve the release.
+	Encoders []Digest `json:",omitempty"`
 }
 
-// Task returns the release's prediction task, which defines its metrics.
+// Task returns the release's kind of prediction task, such as classification or regression. The
+// task determines which metrics apply.
 func (r *Release) Task() task.Task { return task.ByKind(r.Label) }
 
 // Variant is one form of a release's model, such as float32 or int8. If it is not published, Reason
@@ -202,7 +229,8 @@ type Variant struct {
 	Evaluation Evaluation
 }
 
-// New returns the empty state, to which the genesis command is applied first.
+// New returns an empty state. The first command applied to it must be Genesis, which creates the
+// federation.
 func New() *State {
 	return &State{
 		Tokens: map[string]Token{}, Nodes: map[string]Node{},
@@ -210,8 +238,8 @@ func New() *State {
 	}
 }
 
-// NodeNames returns the names of the enrolled nodes, sorted. An availability bitmap has one bit for
-// each of them.
+// NodeNames returns the sorted names of all enrolled nodes. The bitmap of available nodes in an
+// OpenRound command uses this order.
 func (s *State) NodeNames() []string { return slices.Sorted(maps.Keys(s.Nodes)) }
 
 // Coordinator returns the coordinator with the given name, and whether it exists.

@@ -71,14 +71,18 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
 		return err
 	}
-	if c.Prices != nil { // older logs have no timestamp records
+	// Commands from older versions of choir have no prices. They recorded no date, so replaying
+	// them must not record one either.
+	if c.Prices != nil {
 		t.recordDate(c.TimeMs)
 	}
 	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
 	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
 		return err
 	}
-	if !statistics.IsZero() { // otherwise the first round records the model
+	// A job with statistics starts from an existing model, so log that model now. For other jobs,
+	// the first round's audit record names the initial model.
+	if !statistics.IsZero() {
 		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
 			Version: c.Spec.Start.GetVersion(), By: c.By})
 	}
@@ -101,7 +105,9 @@ func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics 
 	if model, err = digest("start_model", spec.StartModel); err != nil {
 		return model, statistics, err
 	}
-	if spec.Start == nil && len(spec.StartStatistics) == 0 { // a round collects statistics if needed
+	// The job has a starting model but no column statistics, which only a job with an external
+	// trainer may have. If the job needs statistics, its first round collects them.
+	if spec.Start == nil && len(spec.StartStatistics) == 0 {
 		bare := capability.Part{Key: "start_model", Name: "start_model without start_statistics",
 			Needs: capability.Trainer}
 		if err := d.Check(bare); err != nil {

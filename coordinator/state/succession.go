@@ -8,8 +8,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// CheckSuccession returns an error if a node cannot take over another node's privacy account. The
-// known result is true if the audit log already records this transfer.
+// CheckSuccession returns an error if a node cannot become the successor of another node. A
+// successor takes over the old node's record of privacy spending. The known result is true if the
+// audit log already records this succession.
 func (s *State) CheckSuccession(r *audit.Succeeded) (known bool, err error) {
 	err = r.Check(s.Cluster, s.Ledger,
 		func(node string) ([]byte, bool) { return s.Nodes[node].Key, s.Nodes[node].Revoked })
@@ -20,8 +21,8 @@ func (s *State) CheckSuccession(r *audit.Succeeded) (known bool, err error) {
 	return slices.Contains(s.Ledger.Successions, r.Succession), nil
 }
 
-// succeedNode transfers a node's privacy account to its successor. If the old node has signed its
-// final ledger, the old node is also revoked.
+// succeedNode transfers a node's record of privacy spending to the node that replaces it. If the
+// old node has signed a final statement of its spending, the old node is also revoked.
 func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 	record, _ := audit.Decode(c.Record)
 	r, ok := record.(*audit.Succeeded)

@@ -12,20 +12,26 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Two jobs on the same table read the same rows, so the sums of one job can be subtracted from
-// those of the other. From protocol version 5 on, the state therefore records for each table which
-// nodes have sent unmasked reports and which fixed sets have been summed. This information is kept
-// even after the jobs are deleted.
+// Two jobs on the same table read the same rows. Subtracting one job's sums from the other's could
+// therefore expose individual nodes. To prevent this, the state records two things for each table
+// from protocol version 5 on: the nodes that have sent unmasked reports, and the fixed sets that
+// have been summed. This information is kept even after the jobs are deleted.
 
-// TableReports records how nodes have reported on one table: unmasked, or in fixed sets. It is
-// immutable once it is part of a State.
+// TableReports records what the coordinators have seen of one table, across all jobs: which nodes
+// sent unmasked values, and which fixed sets of nodes were summed. It is immutable once it is part
+// of a State.
 type TableReports struct {
-	Plain []string   `json:",omitempty"` // nodes that have reported without masks or noise, sorted
-	Sets  [][]string `json:",omitempty"` // the latest fixed set of each node that has one
+	// Plain holds the sorted names of the nodes that have sent values without secure aggregation or
+	// noise.
+	Plain []string `json:",omitempty"`
+	// Sets holds the fixed sets formed on this table, as lists of node names. A newer set replaces
+	// any older set that shares a node with it.
+	Sets [][]string `json:",omitempty"`
 }
 
-// tableKey identifies the rows that a job reads: by its table, or by its model if an external
-// trainer has its own data. The key is stored in the state, so its format must not change.
+// tableKey returns the key in State.Tables for the rows that a job reads. This is normally the
+// table's name. An external trainer with its own data has no table, so the key is then derived from
+// the model's name. The key is stored in the state, so its format must not change.
 func tableKey(s audit.Scope) string {
 	if s.IsZero() || s.Question != "" {
 		return ""
@@ -33,8 +39,9 @@ func tableKey(s audit.Scope) string {
 	return cmp.Or(s.Table, "model "+s.Model)
 }
 
-// PlainReporters returns the nodes whose rows in a job's table have been reported on without secure
-// aggregation or noise. This includes reports from a node that held the rows earlier. j may be nil.
+// PlainReporters returns the nodes that have sent values about a job's table without secure
+// aggregation or noise, in any job. Rows can move to a successor node, so the result also includes
+// every node that holds or once held the same rows. j may be nil.
 func (s *State) PlainReporters(j *Job) map[string]bool {
 	if j == nil {
 		return nil
@@ -47,8 +54,8 @@ func (s *State) PlainReporters(j *Job) map[string]bool {
 	return found
 }
 
-// notePlainReports records that the coordinators can read the reports of the given nodes, if the
-// job is neither masked nor private.
+// notePlainReports records that the given nodes have sent unprotected values about the job's table.
+// It does nothing if the job is masked or private.
 func (t *transition) notePlainReports(j *Job, nodes []string) {
 	if j.Table == "" || j.Declared().Guarded() {
 		return
@@ -70,7 +77,8 @@ func (t *transition) shareSets(j *Job, formed [][]string) {
 	t.noteSets(j.Table, formed)
 	for _, name := range slices.Sorted(maps.Keys(t.Jobs)) {
 		if o := t.Jobs[name]; name != j.Name && o.Table == j.Table && o.Active() == nil {
-			o, _ = t.editJob(name) // cannot fail: the job exists
+			// The error is ignored because the name comes from t.Jobs, so the job exists.
+			o, _ = t.editJob(name)
 			t.inheritSets(o)
 		}
 	}
@@ -83,9 +91,10 @@ func (t *transition) noteSets(key string, sets [][]string) {
 	t.Tables = put(t.Tables, key, table)
 }
 
-// inheritSets copies the fixed sets of a table to a masked job on that table. It skips sets that
-// overlap one of the job's own sets, and sets that the job's last regrouping dissolved. The job
-// must be the transition's own copy.
+// inheritSets gives a masked job the fixed sets that other jobs have formed on the same table. It
+// skips a set that shares a node with one of the job's own sets. It also skips the sets that an
+// operator last dissolved for this job. It modifies j, which must not be shared with an earlier
+// State.
 func (t *transition) inheritSets(j *Job) {
 	sets := t.Tables[j.Table].Sets
 	if len(sets) == 0 || !j.Declared().NeedsSets() {
@@ -96,11 +105,11 @@ func (t *transition) inheritSets(j *Job) {
 		func(set []string) bool { return slices.Equal(dissolved[set[0]], set) })...)
 }
 
-// WhySetsUnfit returns the reason why a job cannot open a round until it is regrouped, or "" if its
-// fixed sets are safe to use.
+// WhySetsUnfit returns the reason why a job's fixed sets are unsafe, or "" if they are safe. A job
+// with unsafe sets cannot open a round until an operator runs choir job regroup.
 //
-// A set that was inherited from another job may be too small. A set is also unsafe if some of its
-// members have sent unmasked reports, and only a few others remain. Subtracting those reports from
+// A set that was copied from another job may be too small for this job's settings. A set is also
+// unsafe if all but a few of its members have sent unmasked reports. Subtracting those reports from
 // the set's sum would expose the remaining members.
 func (s *State) WhySetsUnfit(j *Job) string {
 	if len(j.Fixed) == 0 || j.Table == "" || !j.Declared().NeedsSets() {
@@ -121,8 +130,8 @@ func (s *State) WhySetsUnfit(j *Job) string {
 	return ""
 }
 
-// disjointFrom returns the elements of sets that share no node with any set in the second list
-// (others).
+// disjointFrom filters the first list of node sets. It keeps only the sets that share no node with
+// any set in the second list.
 func disjointFrom(sets, others [][]string) [][]string {
 	taken := map[string]bool{}
 	for _, node := range slices.Concat(others...) {
@@ -133,8 +142,9 @@ func disjointFrom(sets, others [][]string) [][]string {
 	})
 }
 
-// AwaitsSets reports whether a round with the given nodes must wait, because an open round of
-// another job on the same table may assign one of them to a new fixed set. nodes must be sorted.
+// AwaitsSets reports whether a job must wait before it opens a round with the given nodes. It must
+// wait while another job on the same table has an open round that may put one of these nodes into a
+// new fixed set. Otherwise the two jobs could form overlapping sets. nodes must be sorted.
 func (s *State) AwaitsSets(j *Job, nodes []string) bool {
 	if j.Table == "" || !j.Declared().NeedsSets() {
 		return false
@@ -163,9 +173,12 @@ func (j *Job) withoutSet(nodes []string) []string {
 // their terms, and the fixed sets of deleted jobs are not recovered.
 func (t *transition) indexTables() {
 	terms, pending := map[string]*audit.JobTerms{}, map[string]*audit.JobTerms{}
-	plain := map[string]map[string]bool{} // by table
+	// For each table, plain holds the nodes that have sent values without secure aggregation or
+	// noise.
+	plain := map[string]map[string]bool{}
 	for i := range t.Log.Size() {
-		record, _ := audit.Decode(t.Log.Record(i)) // cannot fail: Apply encoded the record
+		// The error is ignored because Apply itself encoded the record.
+		record, _ := audit.Decode(t.Log.Record(i))
 		switch r := record.(type) {
 		case *audit.JobTerms:
 			terms[r.Job] = r
@@ -186,7 +199,8 @@ func (t *transition) indexTables() {
 		if terms[name] == nil {
 			continue
 		}
-		j, _ := t.editJob(name) // cannot fail: the job exists
+		// The error is ignored because the name comes from t.Jobs, so the job exists.
+		j, _ := t.editJob(name)
 		j.Table = tableKey(terms[name].Scope)
 		if j.Table != "" && len(j.Fixed) > 0 && j.Declared().NeedsSets() {
 			t.noteSets(j.Table, j.Fixed)

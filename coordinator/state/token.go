@@ -15,15 +15,18 @@ import (
 // join as a coordinator.
 type Token struct {
 	SecretHash Digest
-	Expires    int64 // Unix milliseconds
+	Expires    int64 // expiry time, in Unix milliseconds
 	Role       string
 	Labels     map[string]string
-	Node       string // name of the node or coordinator that used it; empty if Uses is set
-	Key        []byte // public key of that node or coordinator
-	Incident   bool   // the token was reused with another key
-	Revoked    bool   `json:",omitempty"`
-	Uses       uint32 `json:",omitempty"` // maximum number of nodes to admit; 0 means one
-	Admitted   uint32 `json:",omitempty"` // number of nodes admitted so far, if Uses is set
+	// Node is the name of the node or coordinator that used the token. It is empty for an unused
+	// token and for a multi-use token.
+	Node string
+	Key  []byte // public key of the machine that used the token
+	// Incident is true if someone has tried to use the token again with a different key.
+	Incident bool
+	Revoked  bool   `json:",omitempty"`
+	Uses     uint32 `json:",omitempty"` // maximum number of nodes to admit; 0 means one
+	Admitted uint32 `json:",omitempty"` // number of nodes that a multi-use token has admitted
 }
 
 // createToken adds a token. The state stores only a hash of the token's secret.
@@ -66,7 +69,7 @@ type tokenUse struct {
 	role   string
 	name   string
 	key    []byte
-	time   int64 // Unix milliseconds
+	time   int64 // time of the attempt, in Unix milliseconds
 }
 
 // useToken validates a token and binds it to the first name and key that use it. The fresh result

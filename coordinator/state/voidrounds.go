@@ -12,9 +12,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Once a masked round is charged, nodes may have unmasked its sum. Another attempt with one node
-// fewer would reveal that node's update, so the round's number is never used again, regardless of
-// how the round ends. Such a round is called void if it produces no model.
+// Once the Charge command of a masked round is applied, nodes may unmask the round's sum. If the
+// round were then attempted again with one node fewer, the difference between the two sums would
+// reveal that node's update. The round's number is therefore never used again, however the round
+// ends. Such a round is called void if it produces no model.
 
 // Passed returns the number of the last training round that is closed or void.
 func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
@@ -39,17 +40,20 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 	return nil
 }
 
-// Outlasts reports whether a job can continue after it has abandoned a masked round that nodes may
-// have unmasked. It always can if the next round would sum different values. If the values would
-// repeat, the job must be recurring and each group must be a fixed set, so that a later run sums
-// exactly the same nodes.
+// Outlasts reports whether a job can safely continue after abandoning a masked round whose sum may
+// have been revealed. It always can if nodes will send different values in the next round.
+//
+// If nodes would send the same values, a second sum over different nodes could expose one of them.
+// The job can then continue only if it is recurring and each group is a fixed set, so that a later
+// run sums exactly the same nodes.
 func (j *Job) Outlasts(r *Round) bool {
 	return !r.Masks.Repeats || r.Masks.Whole && j.MustSpec().EveryMs > 0
 }
 
-// consumeRound handles the abandonment of a round that nodes may have unmasked, and marks the round
-// as void. If the next round would repeat the same sum, the run fails or the job ends. Final is
-// stored in the state and the audit log, so its text must not be reworded.
+// consumeRound handles an abandoned masked round whose sum may have been revealed. It marks the
+// round as void, so that it is not attempted again. If nodes would send the same values in another
+// round, the run fails or the job ends permanently. The text in Job.Final is stored in the state
+// and the audit log, so it must not be reworded.
 func (t *transition) consumeRound(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) error {
@@ -65,9 +69,12 @@ func (t *transition) consumeRound(
 		return nil
 	}
 	r.Masks.Void, r.Masks.Skipped, r.Masks.Wrapped = true, c.Skip, c.Wrapped
-	// Two kinds of void rounds do not count toward max_attempts. One is a round that was lost in a
-	// restore. The other is a round with quantisation steps: its sum may have overflowed, and the
-	// next round runs without steps so that it cannot overflow.
+	// Void rounds count toward max_attempts, with these exceptions:
+	//
+	//   - The round was lost in a restore from backup.
+	//   - The attempt was already exempt (see Job.Forgiven).
+	//   - The round used an adaptive quantisation grid (r.Steps), so its sum may have overflowed.
+	//     The next round runs without that grid and cannot overflow.
 	if !c.Skip && r.Attempt > j.Forgiven && len(r.Steps) == 0 {
 		j.Voids++
 	}
@@ -75,7 +82,10 @@ func (t *transition) consumeRound(
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
 	onlyVoid := reasons.New(reasons.NoRoundClosed, r.Number, why)
 	switch {
-	case r.Masks.Repeats: // TimeMs is 0 if a restore abandoned the round
+	// Nodes would send the same values in another round, so the run must fail. If a restore from
+	// backup abandoned the round, the command has no time, and the round's opening time is used
+	// instead.
+	case r.Masks.Repeats:
 		t.fail(j, spec, cmp.Or(c.TimeMs, r.Masks.Time),
 			reasons.New(reasons.RoundVoid, r.Number, why))
 	case j.Voids >= spec.MaxAttempts:
@@ -114,8 +124,8 @@ func (j *Job) voidNotes() []string {
 		j.moreRoundsHint())}
 }
 
-// hasOnlyVoidRounds reports whether the job has no training rounds left, and has no new model
-// because its rounds were void.
+// hasOnlyVoidRounds reports whether a job has reached its last training round without a new model
+// to release, because its rounds were void.
 func (j *Job) hasOnlyVoidRounds(spec *choirv1.JobSpec) bool {
 	last := j.Current()
 	return last != nil && last.isVoid() && last.Number >= spec.Rounds && !j.Unjudged
@@ -132,9 +142,12 @@ func (j *Job) requiredVoidRound() *Round {
 	return nil
 }
 
-// planAfterVoidRound gives a run a plan if it needs new round numbers after a void round. It needs
-// them to collect statistics in a round other than 0, or to skip the rounds that were lost in a
-// restore. p.Why is stored in the state and the audit log, so its text must not be reworded.
+// planAfterVoidRound makes sure that a new run has a non-empty plan if a void round forces it to
+// change its round numbers. Only a run with a plan can do so. This is needed in two cases: the
+// statistics round 0 is void and must be repeated under another number, or round numbers were lost
+// in a restore from backup.
+//
+// p.Why is stored in the state and the audit log, so its text must not be reworded.
 func (j *Job) planAfterVoidRound(p *review.Plan) {
 	r := j.requiredVoidRound()
 	if r != nil && (r.Number == 0 || r.Masks.Skipped) && *p == (review.Plan{}) {

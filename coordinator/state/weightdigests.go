@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A model is identified by its weights, regardless of its name. Apply reads no files, so a command
-// that introduces a model file also carries the digest of its weights. The audit log records all of
-// these digests. The state keeps only those that recalls need, so it does not grow with every
-// round's model.
+// A recall must cover every file with the recalled weights, even if the file has another model
+// name. Apply cannot read files, so each command that introduces a model file also carries a digest
+// of the weights in it. The audit log records all of these digests. The state keeps only the
+// digests that recalls need, so that it does not grow with every round.
 
 // WeightsOf returns the digest of the weights in a release's model file or a job's initial model.
 // It returns zero if the digest is unknown.
@@ -30,8 +30,8 @@ func (s *State) RecallOfWeights(weights Digest) *audit.Order {
 	return nil
 }
 
-// recallOfCopy returns an order that recalled the weights in one of the files, or nil if there is
-// none.
+// recallOfCopy returns a recall order that covers the weights in any of the given model files, even
+// if the order names a different file. It returns nil if there is none.
 func (s *State) recallOfCopy(blobs ...[32]byte) (o *audit.Order) {
 	for _, blob := range blobs {
 		o = cmp.Or(o, s.RecallOfWeights(s.WeightsOf(blob)))

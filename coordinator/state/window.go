@@ -6,8 +6,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// windowEnd returns the last day of a round's privacy window, which is the day on which the round
-// opens. It returns 0 for a job without a window.
+// windowEnd applies to a private job that reads only the rows of recent days. It returns the last
+// of these days for a new round, which is the day on which the round opens. It returns 0 for other
+// jobs.
 func (j *Job) windowEnd(c *choirv1.OpenRound) (int64, error) {
 	if j.Declared().Privacy.Window == 0 {
 		return 0, nil

@@ -18,7 +18,8 @@ func (s *State) Withdrawal(b []byte) (*audit.Withdrawn, error) {
 	return r, r.Check(s.Cluster, s.Nodes[r.Node].Key)
 }
 
-// withdraw ends a node's membership at its own request, as revokeNode does at an operator's.
+// withdraw removes a node from the federation at the node's own request. The node is revoked, just
+// as if an operator had revoked it.
 func (t *transition) withdraw(c *choirv1.WithdrawNode) error {
 	r, err := t.Withdrawal(c.Record)
 	if err != nil {

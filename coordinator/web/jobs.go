@@ -23,9 +23,11 @@ type jobRow struct {
 	Name, State, Reason string
 	Model               string
 	Trained, Of         uint64
-	Doing               string // progress of the open round
+	Doing               string // text that describes the progress of the open round
 	Release             uint64
-	Figure              metricValue // metric of the release, or else of the last evaluated model
+	// Figure is the main metric of the job's release. If there is none, it is the metric of the
+	// last model that a round evaluated.
+	Figure metricValue
 }
 
 func jobs(_ *http.Request, s *state.State) (view, error) {
@@ -66,8 +68,10 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	return row, spec, nil
 }
 
-// jobMetric returns the metric that is shown next to a job's release. Its title names the evaluated
-// model, because a round evaluates the model that it starts from, not the one that it produces.
+// jobMetric returns the metric to show for a job, taken from its release or else from its last
+// evaluated round. The title states which model was measured, such as "AUC before round 5". This
+// avoids confusion, because a round evaluates the model that it starts from, not the one that it
+// produces.
 func jobMetric(s *state.State, j *state.Job, labelTask task.Task) metricValue {
 	if r, ok := s.Made(j); ok && r.Withheld() == "" && !r.MadeUp {
 		if f := primaryMetric(r.Task(), r.Variants[0].Evaluation); f.Value != "" {
@@ -85,7 +89,8 @@ func jobMetric(s *state.State, j *state.Job, labelTask task.Task) metricValue {
 	return metricValue{}
 }
 
-// startEvaluation returns a closed training round's evaluation of the model that it started from.
+// startEvaluation returns the metrics that nodes measured in a closed training round. They describe
+// the model from before that round's training. It returns false if the round has no such metrics.
 func startEvaluation(r *state.Round) (state.Evaluation, bool) {
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != state.PhaseClosed ||
 		len(r.Evaluation) == 0 || r.Evaluation[0].Examples == 0 {
@@ -97,18 +102,22 @@ func startEvaluation(r *state.Round) (state.Evaluation, bool) {
 // jobBody is the data for a job's page.
 type jobBody struct {
 	jobRow
-	Charts    []template.HTML
-	Facts     []fact
-	Terms     []oversight.Line
-	Approved  string // the officer who approved the job
-	Pager     pager
-	Columns   []metricValue // metric columns of the attempts table; only the titles are used
+	Charts   []template.HTML
+	Facts    []fact
+	Terms    []oversight.Line
+	Approved string // the officer who approved the job
+	Pager    pager
+	// Columns provides the headings of the metric columns in the table of attempts. Its values are
+	// not used.
+	Columns   []metricValue
 	Attempts  []attemptRow
 	Incidents []incidentRow
-	Forgotten uint32 // number of incidents in old rounds, whose details are no longer in the state
+	// Forgotten is the number of incidents that the page cannot list, because their rounds are so
+	// old that the state no longer has the details.
+	Forgotten uint32
 	Waits     string // what the job is waiting for
 	LeftOut   []excludedNode
-	Notes     []string // notes such as how training ended
+	Notes     []string // remarks for the user, such as how training ended
 	Groups    *groupsBody
 }
 
@@ -196,7 +205,8 @@ func timesOf(j *state.Job) []string {
 	return timing.Lines(s)
 }
 
-// timedAttempts is the number of recent attempts that timesOf sums. It matches choir job show.
+// timedAttempts is the number of recent attempts whose durations the job page adds up. The command
+// choir job show uses the same number.
 const timedAttempts = 100
 
 // factsOf returns the job settings that the job page shows.

@@ -25,7 +25,8 @@ func fleetLine(name string, m *choirv1.ModelOverview) plot.Line {
 	return l
 }
 
-// metricOf returns the metric that a model's curve plots, or nil if it is unknown.
+// metricOf returns the metric that a model's chart of live metrics shows, such as the AUC. It
+// returns nil if the metric is unknown.
 func metricOf(m *choirv1.ModelOverview) *choirv1.Figure {
 	metric := cmp.Or(m.GetLive(), m.GetPromised())
 	for _, r := range m.GetReleases() {
@@ -34,8 +35,9 @@ func metricOf(m *choirv1.ModelOverview) *choirv1.Figure {
 	return metric
 }
 
-// liveChart draws a live metric up to the present, together with the model's releases and their
-// validation metrics. It returns "" if the line has no points. m may be nil.
+// liveChart draws a chart of a model's live metric up to the present. The chart also marks the
+// model's releases and shows their validation metrics. It returns "" if the live argument has no
+// points. m may be nil.
 func liveChart(
 	metric string, live plot.Line, m *choirv1.ModelOverview, nowMS int64, others ...plot.Line,
 ) template.HTML {
@@ -58,7 +60,8 @@ func liveChart(
 			c.Ticks.Labels = append(c.Ticks.Labels, strconv.FormatUint(r.Version, 10))
 		}
 	}
-	return template.HTML(c.SVG()) // safe: SVG escapes all text
+	// Treating the chart as trusted HTML is safe, because the SVG method escapes all text in it.
+	return template.HTML(c.SVG())
 }
 
 // validationSteps returns a step line that shows each release's validation metric, from the time of

@@ -30,7 +30,8 @@ func maskingOf(r *state.Round) *groups.Attempt {
 	return a
 }
 
-// groupsBody holds the secure aggregation groups of a job's latest attempt that formed groups.
+// groupsBody is the data for the table of secure aggregation groups on a job's page. It describes
+// the latest attempt in which groups were formed.
 type groupsBody struct {
 	Round uint64
 	Open  bool
@@ -41,7 +42,7 @@ type groupsBody struct {
 type groupRow struct {
 	groups.Group
 	Number  int
-	Missing string // members without an accepted update
+	Missing string // names of the members that have no accepted update
 }
 
 // shownGroups is the maximum number of rows in the table of groups.
@@ -100,8 +101,9 @@ func sizeOf(sets []uint64) (n int) {
 	return n
 }
 
-// namesByGroup resolves the nodes that a record identifies by their position in a group, and
-// returns a table of their names. It returns nil for other records.
+// namesByGroup makes the audit records of masked rounds readable. These records identify nodes only
+// by their position in a group, so it looks up the names and returns them as a table. It returns
+// nil for other records.
 func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
 	var job, what string
 	var sets []uint64
@@ -128,16 +130,18 @@ func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
 	return []field{f}
 }
 
-// membersAt returns the members of each group in the attempt that the job had open at the given
-// audit log index.
+// membersAt returns the node names in each secure aggregation group, for the attempt to which the
+// audit record at index belongs. It searches the log backwards for the record that opened that
+// attempt.
 func membersAt(s *state.State, index uint64, job string) [][]string {
 	fixed := &audit.GroupsFixed{}
 	for i := index + 1; i > 0; i-- {
 		raw := s.Log.Record(i - 1)
-		if !bytes.Contains(raw, []byte(job)) { // cheap filter before decoding
+		// Decoding is slow, so first skip the records that do not contain the job's name.
+		if !bytes.Contains(raw, []byte(job)) {
 			continue
 		}
-		rec, _ := audit.Decode(raw) // cannot fail: state.Apply encoded it
+		rec, _ := audit.Decode(raw) // The error is ignored because state.Apply itself encoded the record.
 		if r, ok := rec.(*audit.GroupsFixed); ok && r.Job == job {
 			fixed = r
 		}

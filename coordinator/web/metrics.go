@@ -14,7 +14,7 @@ import (
 
 // metricValue is one formatted model metric.
 type metricValue struct {
-	Title string // for example, "AUC"
+	Title string // name of the metric, such as "AUC"
 	Value string // empty if the value is unknown
 }
 
@@ -30,12 +30,14 @@ func metricValues(labelTask task.Task, e state.Evaluation) (all []metricValue) {
 		all = append(all, row)
 	}
 	if onlyLoss(labelTask, e) {
-		all[len(all)-1].Title = "Loss" // the trainer chooses the loss function
+		// An external trainer chooses its own loss function, so use a generic title.
+		all[len(all)-1].Title = "Loss"
 	}
 	return all
 }
 
-// meanRatio returns the calibration metric of a differentially private model.
+// meanRatio formats the calibration metric that is shown for differentially private models: the
+// ratio of the mean prediction to the mean label.
 func meanRatio(e state.Evaluation) metricValue {
 	f := metricValue{Title: strings.ToUpper(eval.MeanRatioTitle[:1]) + eval.MeanRatioTitle[1:]}
 	if e.MeanRatio > 0 {
@@ -44,9 +46,9 @@ func meanRatio(e state.Evaluation) metricValue {
 	return f
 }
 
-// onlyLoss reports whether the loss is the only meaningful metric of an evaluation: its only other
-// metric is an accuracy with zero correct predictions. This happens if an external trainer uses its
-// own data and does not count correct predictions.
+// onlyLoss reports whether the loss is the only meaningful metric of an evaluation. This happens if
+// an external trainer uses its own data and does not count correct predictions. The evaluation then
+// has just a loss and an accuracy of 0.
 func onlyLoss(labelTask task.Task, e state.Evaluation) bool {
 	var known []string
 	for i, value := range e.Figures(labelTask) {
@@ -57,8 +59,8 @@ func onlyLoss(labelTask task.Task, e state.Evaluation) bool {
 	return e.Correct == 0 && len(known) == 2 && known[0] == "accuracy"
 }
 
-// shownValues returns an evaluation's metric values. The accuracy is unknown if the trainer did not
-// measure it.
+// shownValues returns an evaluation's metric values for display. If an external trainer did not
+// measure the accuracy, that value is task.Unknown instead of 0.
 func shownValues(labelTask task.Task, e state.Evaluation) []int64 {
 	values := e.Figures(labelTask)
 	if onlyLoss(labelTask, e) {
@@ -86,8 +88,8 @@ func latestEvaluation(rounds []*state.Round) state.Evaluation {
 	return state.Evaluation{}
 }
 
-// learningCurves plots up to two of the task's metrics by round: the first metric that has values,
-// and the last metric.
+// learningCurves returns up to two charts that show a metric by round. The first chart shows the
+// task's first metric that has any values. The second shows the task's last metric.
 func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
 	all := labelTask.Figures()
 	lines := make([]plot.Line, len(all))
@@ -108,7 +110,9 @@ func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []templa
 		if len(lines[i].X) > 0 && (len(charts) == 0 || i == last) {
 			c := plot.Chart{Title: titles[i].Title + " on the nodes' validation splits", XLabel: "round",
 				Lines: lines[i : i+1]}
-			charts = append(charts, template.HTML(c.SVG())) // safe: SVG escapes all text
+			// Treating the chart as trusted HTML is safe, because the SVG method escapes all text
+			// in it.
+			charts = append(charts, template.HTML(c.SVG()))
 		}
 	}
 	return charts

@@ -14,9 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// conditionSource is an optional interface of a Source. Condition returns a node's last status
-// report (nil if there is none), the alerts that involve the node, and the federation's overview,
-// which contains those alerts.
+// conditionSource is an optional interface that a Source implements to provide details for a node's
+// page. Its Condition method has three results: the node's last status report (nil if there is
+// none), the alerts about the node, and the overview of the whole federation.
 type conditionSource interface {
 	Condition(ctx context.Context, s *state.State, node string) (
 		*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview)
@@ -67,8 +67,8 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	}
 	now := c.now(s)
 	for _, t := range b.Condition.GetTables() {
-		// An offline node cannot report new imports, so check whether an import was overdue at the
-		// time of the node's last contact.
+		// Check whether a data import was overdue when the node was last in contact, rather than
+		// now. An offline node may have imported data since then without being able to report it.
 		b.Tables = append(b.Tables, tableRow{t,
 			livequality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
 	}
@@ -76,7 +76,8 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	return view{"node", "nodes", "Node " + name, b}, nil
 }
 
-// nodeModels pairs a node's live metrics with those of all nodes. o may be nil.
+// nodeModels builds one row for each model that a node reports on. The row's chart compares the
+// node's live metric with that of the whole federation, which is taken from o. o may be nil.
 func nodeModels(
 	reported []*choirv1.ModelCondition, o *choirv1.Overview, now time.Time,
 ) (rows []nodeModel) {
@@ -89,7 +90,9 @@ func nodeModels(
 		if metric := metricOf(all); metric.GetKey() == own.Metric {
 			title = metric.GetTitle()
 		} else {
-			all = nil // the node reports a different metric, from an older release
+			// The node measures a different metric than the federation, for example because it
+			// serves an older release. The two are not comparable, so omit the federation's line.
+			all = nil
 		}
 		row, line := nodeModel{ModelCondition: own}, nodeLine(own, now.UnixMilli())
 		if last := len(line.X) - 1; last >= 0 {

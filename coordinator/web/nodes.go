@@ -62,9 +62,9 @@ func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.
 	return all
 }
 
-// verifiedNote returns the footnote for the "(verified)" label. The label marks a node that reports
-// only which release it has verified, not which one it serves. It returns "" if no node has the
-// label.
+// verifiedNote returns the footnote that explains the "(verified)" label on the page. That label
+// appears next to a node that reports only which release's files it has checked, not which release
+// it serves. The result is "" if no node has the label.
 func verifiedNote(nodes []*choirv1.NodeStatus) string {
 	for _, n := range nodes {
 		if slices.ContainsFunc(n.Uptake, (*choirv1.Uptake).GetVerifiedOnly) {

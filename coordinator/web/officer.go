@@ -12,22 +12,28 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// The officer page has four lists. Each is paginated separately, so the page size does not grow
-// with the number of nodes or over time.
+// Size limits for the privacy officer's page. Each of its four lists is paginated separately, so
+// the page does not grow with the number of nodes or over time.
 const (
-	awaitingRows  = 10 // small, because finding a job's terms scans the audit log
-	approvedRows  = 25
-	orderRows     = 25
-	maxNamedNodes = 20 // maximum number of outstanding nodes named in an order's row
-	periodLines   = 6  // maximum periods in a node's row; the node's own page lists all
+	// awaitingRows is the number of unapproved jobs per page. It is small because looking up each
+	// job's terms requires a scan of the audit log.
+	awaitingRows = 10
+	approvedRows = 25
+	orderRows    = 25
+	// maxNamedNodes is the maximum number of nodes that a row lists as not having carried out an
+	// erasure or recall order.
+	maxNamedNodes = 20
+	// periodLines is the maximum number of lines that show a node's privacy spending by period. The
+	// node's own page lists every period.
+	periodLines = 6
 )
 
 // clockSource is an optional interface of a Source that provides the current time. Without it, the
 // last date in the log determines whether approvals have expired.
 type clockSource interface{ Now() time.Time }
 
-// officerBody is the data for the privacy officer's page: pending approvals, approved jobs, open
-// orders and each node's privacy spending.
+// officerBody is the data for the privacy officer's page: pending approvals, approved jobs,
+// unfinished erasure and recall orders, and each node's privacy spending.
 type officerBody struct {
 	Policy state.Policy
 	Delta  float64
@@ -36,7 +42,7 @@ type officerBody struct {
 	Awaiting []awaitingRow
 	Approved []approvedRow
 	Orders   []orderRow
-	Advice   []string // advice on completing the open orders
+	Advice   []string // advice on completing the unfinished orders
 	Nodes    []spendingRow
 
 	AwaitingPager, ApprovedPager, OrderPager, NodePager pager
@@ -130,9 +136,9 @@ func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRo
 	return rows, p
 }
 
-// openOrders returns one page of the orders that some nodes have not carried out. The newest come
-// first. Otherwise old orders could fill the page, because an order that a node has rejected stays
-// open permanently.
+// openOrders returns one page of the erasure and recall orders that some nodes have not carried
+// out. The newest come first. An order that a node has rejected stays in this list permanently, so
+// old orders could otherwise fill the first page.
 func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	var open audit.Orders
 	for _, o := range slices.Backward(s.Orders) {
@@ -148,9 +154,9 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	return rows, p
 }
 
-// orderAdvice returns advice on how to complete the shown orders. It adds a note on the number of
-// erasure orders that nodes confirmed under the rules of older versions of choir. Those orders are
-// not listed as open.
+// orderAdvice returns advice on how to complete the erasure and recall orders shown on the page.
+// Some erasure orders may have been confirmed by nodes with an older version of choir, under that
+// version's rules. The page does not list those orders, so a note gives their number.
 func orderAdvice(s *state.State, shown []orderRow) []string {
 	var orders []oversight.Order
 	for _, row := range shown {

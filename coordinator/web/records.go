@@ -51,15 +51,18 @@ func records(r *http.Request, s *state.State) (view, error) {
 	return view{"records", "records", "Records", b}, nil
 }
 
-// actAt describes who performed the action in a record, and when. It returns "" unless the record
-// is a user's action with a known user and time.
+// actAt describes the action in the audit record at index, including who performed it and when. It
+// returns "" if the record is not a person's action, or if the log does not identify the person and
+// time.
 func actAt(s *state.State, index uint64) string {
 	var around []audit.Record
 	first := max(index, 1) - 1
 	for i := first; i < min(index+2, s.Log.Size()); i++ {
 		r, err := audit.Decode(s.Log.Record(i))
 		if err != nil {
-			return "" // the row of the undecodable record shows the error
+			// A nearby record cannot be decoded. The error is reported when that record itself is
+			// displayed.
+			return ""
 		}
 		around = append(around, r)
 	}
@@ -81,9 +84,10 @@ type recordBody struct {
 
 // field is one field of an audit record, shown as text or as a table.
 type field struct {
-	Name  string
-	Text  string
-	Code  bool // show the text in monospace, as for a digest or key
+	Name string
+	Text string
+	// Code is true if the text should be shown in a monospace font, as digests and keys are.
+	Code  bool
 	Head  []string
 	Table [][]cell
 }
@@ -109,7 +113,8 @@ func record(r *http.Request, s *state.State) (view, error) {
 	return view{"record", "records", fmt.Sprintf("Record %d", index), b}, nil
 }
 
-// fieldsOf returns the fields of a record of any kind. It needs no change for new kinds.
+// fieldsOf returns the fields of an audit record for display. It uses reflection, so it also works
+// for kinds of records that are added later.
 func fieldsOf(rec audit.Record) []field { return fieldsIn(reflect.Indirect(reflect.ValueOf(rec))) }
 
 func fieldsIn(v reflect.Value) (out []field) {
@@ -117,7 +122,8 @@ func fieldsIn(v reflect.Value) (out []field) {
 		name, value := v.Type().Field(i).Name, v.Field(i)
 		f := field{Name: title(name)}
 		switch {
-		case value.Kind() == reflect.Struct: // flatten nested structs
+		// Show the fields of a nested struct as if they belonged to the record itself.
+		case value.Kind() == reflect.Struct:
 			out = append(out, fieldsIn(value)...)
 			continue
 		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
@@ -148,8 +154,9 @@ func tableOf(v reflect.Value) (head []string, rows [][]cell) {
 	return head, rows
 }
 
-// textOf formats one value. Digests and bytes become hex, certificates their fingerprint, and times
-// a date. code is true for values such as digests and keys.
+// textOf formats the value of one field in an audit record. Digests and bytes are shown in hex,
+// certificates as fingerprints, and timestamps as dates. The code result is true if the text should
+// be shown in a monospace font.
 func textOf(name string, v reflect.Value) (text string, code bool) {
 	switch x := v.Interface().(type) {
 	case [32]byte:
@@ -179,13 +186,17 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 		return orNone(strings.Join(all, ", "), "none"), len(all) > 0
 	case []string:
 		return orNone(strings.Join(x, ", "), "none"), false
-	case []int64: // a privacy cost, with one value per Rényi order
+	// In audit records, this type holds a privacy cost, with one value for each order of Rényi
+	// differential privacy.
+	case []int64:
 		return fmt.Sprintf("%d Rényi orders", len(x)), false
-	case []uint32: // group numbers
+	case []uint32: // In audit records, this type holds the numbers of secure aggregation groups.
 		return orNone(strings.ReplaceAll(strings.Trim(fmt.Sprint(x), "[]"), " ", ", "), "none"), false
-	case []uint64: // one bit set of members per group
+	// In audit records, this type holds one bitmask of members for each secure aggregation group.
+	case []uint64:
 		return plural(sizeOf(x), "node", "nodes"), false
-	case [][]uint64: // the fixed sets within each group
+	// In audit records, this type holds the fixed sets within each secure aggregation group.
+	case [][]uint64:
 		return plural(len(slices.Concat(x...)), "set", "sets"), false
 	case int64:
 		if name == "Until" {
@@ -294,7 +305,8 @@ func summarizeRecord(rec audit.Record) string {
 	add(text("Cluster"))
 	add(text("Job"))
 	if n := v.FieldByName("Round"); n.IsValid() && text("Job") != "" {
-		// an incident need not belong to a round
+		// Show the round only if the record names a job. An incident record always has a Round
+		// field, even if the incident did not occur in a round.
 		add(fmt.Sprintf("round %d", n.Uint()))
 	}
 	if n := v.FieldByName("Attempt"); n.IsValid() && n.CanUint() && n.Uint() > 1 {

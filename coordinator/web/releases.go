@@ -34,12 +34,15 @@ func releases(r *http.Request, s *state.State) (view, error) {
 // releaseBody is the data for a release's page.
 type releaseBody struct {
 	state.Release
-	Columns []metricValue // metric columns; only the titles are used
+	// Columns provides the headings of the metric columns in the table of variants. Its values are
+	// not used.
+	Columns []metricValue
 	Rows    []variantRow
-	Basis   string            // describes the evaluation data
-	Trial   *canaryComparison // nil unless the release is a canary
-	Fleet   []*choirv1.UptakeGroup
-	Note    string
+	Basis   string // Basis describes the data on which the metrics were measured.
+	// Trial compares a canary with the previous release. It is nil unless this release is a canary.
+	Trial *canaryComparison
+	Fleet []*choirv1.UptakeGroup
+	Note  string
 }
 
 type variantRow struct {
@@ -57,12 +60,15 @@ type servingRow struct {
 	Version uint64
 	*choirv1.ServingSum
 	Within time.Duration // 95th percentile of the prediction latency
-	Right  string        // accuracy on known outcomes; empty if there are none
+	// Right is the formatted accuracy of the predictions whose true outcome is known. It is empty
+	// if there are none.
+	Right string
 }
 
 func newCanaryComparison(version uint64, c *choirv1.Canary) *canaryComparison {
 	t := &canaryComparison{Canary: c}
-	if c.Own == nil { // a newer release has replaced the canary
+	// There are no results to compare, because a newer release has replaced the canary.
+	if c.Own == nil {
 		return t
 	}
 	for _, row := range []servingRow{{Version: version, ServingSum: c.Own},
@@ -81,8 +87,8 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 	version, err := strconv.ParseUint(r.PathValue("version"), 10, 64)
 	rel, ok := s.Release(model, version)
 	if err != nil || version == 0 || !ok {
-		// Reject version 0 too. It would select the newest release, whose page already has a URL
-		// with its real version.
+		// Version 0 is treated as not found, although State.Release interprets it as the newest
+		// release. This way, each release has only one URL.
 		return view{}, errNotFound
 	}
 	body := releaseBody{Release: rel, Columns: metricValues(rel.Task(), state.Evaluation{})}
@@ -106,7 +112,8 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		if err != nil {
 			return view{}, err
 		}
-		if c != nil { // nil if the canary was promoted in the meantime
+		// c is nil if the canary was rolled out to all nodes after this request read the state.
+		if c != nil {
 			body.Trial = newCanaryComparison(version, c)
 		}
 	}

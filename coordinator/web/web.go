@@ -31,7 +31,8 @@ import (
 // Source provides the data for the pages. It must be safe for concurrent use.
 type Source interface {
 	// State returns the replicated state. It may wait briefly for the leader to confirm that the
-	// state is up to date. If there is no confirmation, staleErr gives the reason.
+	// state is up to date. Without that confirmation, it still returns the state, and staleErr
+	// explains why it may be out of date.
 	State(ctx context.Context) (s *state.State, staleErr error)
 	// Cluster returns this coordinator's view of all coordinators.
 	Cluster(ctx context.Context) (Cluster, error)
@@ -53,8 +54,8 @@ type schemaFitSource interface {
 	Fit(ctx context.Context, s *state.State, j *state.Job) []string
 }
 
-// Canaries is an optional interface of a Source. Its method returns the results of a canary
-// release, which only some nodes have, and those of the previous release.
+// Canaries is an optional interface of a Source. Its Canary method returns serving statistics, such
+// as latency and accuracy, for a canary release and for the previous release.
 type Canaries interface {
 	Canary(ctx context.Context, model string, version uint64) (*choirv1.Canary, error)
 }
@@ -75,7 +76,7 @@ type Cluster struct {
 // Replica is the status of one coordinator, as seen by the coordinator that serves the page.
 type Replica struct {
 	State   string  // "alive", "joining" or "unreachable"
-	Load    float64 // number of updates in progress
+	Load    float64 // number of node updates that it is processing
 	Applied uint64  // Raft index of the last applied command; 0 if unknown
 }
 
@@ -99,11 +100,12 @@ type view struct {
 type layoutData struct {
 	Cluster, Self string
 	Tab, Title    string
-	Doubt         string // why the page may be out of date
-	Overview      bool   // the source provides an overview
-	Follow        bool
-	FollowLink    string // URL of the same page with auto-refresh toggled
-	Body          any
+	// Doubt explains why the page may be out of date. It is empty if the state is current.
+	Doubt      string
+	Overview   bool // Overview is true if the Source provides the data for the overview page.
+	Follow     bool
+	FollowLink string // URL of the same page with auto-refresh toggled
+	Body       any
 }
 
 // console serves the pages.
@@ -167,7 +169,7 @@ func securityHeaders(next http.Handler) http.Handler {
 func file(name string) []byte {
 	b, err := files.ReadFile("files/" + name)
 	if err != nil {
-		panic(err) // the file is embedded, so this cannot happen
+		panic(err) // the files are compiled in, so only a wrong name can fail
 	}
 	return b
 }
@@ -175,7 +177,8 @@ func file(name string) []byte {
 func (c *console) static(kind string, body []byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", kind)
-		_, _ = w.Write(body) // fails only if the client has disconnected
+		// The error is ignored because writing fails only if the client has disconnected.
+		_, _ = w.Write(body)
 	}
 }
 
@@ -212,7 +215,7 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(code)
-		// fails only if the client has disconnected
+		// The error is ignored because writing fails only if the client has disconnected.
 		_, _ = w.Write(names.ShowHTML(format.ShowBidi(b.Bytes())))
 	}
 }

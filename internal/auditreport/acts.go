@@ -5,14 +5,18 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// actState tracks each job's terms and the acts (actions by people) while the builder reads the
-// log.
+// actState is the part of the builder that tracks who did what while it reads the audit log. An act
+// is an action by a person, such as submitting a job. actState also tracks each job's current
+// terms.
 type actState struct {
-	terms         oversight.Jobs
-	remainingActs []oversight.Act // acts after the current record
-	act           oversight.Act   // the act that the current record belongs to; zero if there is none
-	// rollback is true if the last record read was a rollback. The release record that follows a
-	// rollback belongs to the same act.
+	terms oversight.Jobs
+	// remainingActs holds the actions by people that come later in the log than the current record.
+	remainingActs []oversight.Act
+	// act is the person's action that produced the current record. It is zero if the record did not
+	// result from one.
+	act oversight.Act
+	// rollback is true if the last record read was a rollback. The next record is then the
+	// resulting release, and is attributed to the same person's action.
 	rollback bool
 }
 

@@ -14,22 +14,24 @@ import (
 // builder builds a Report by reading the log one record at a time.
 type builder struct {
 	*Report
-	index         int    // index of the current record
-	day           string // day of the current record
-	inPeriod      bool   // true if day is in the report's period
-	ledger        audit.Ledger
-	jobs          map[string]*Job
-	nodes         map[string]*Node
-	firstInPeriod int // number of records before the period
+	index    int    // index of the current record
+	day      string // day of the current record
+	inPeriod bool   // true if day is in the date range that the report covers
+	ledger   audit.Ledger
+	jobs     map[string]*Job
+	nodes    map[string]*Node
+	// firstInPeriod is the number of records that precede the date range that the report covers.
+	firstInPeriod int
 	maskings      Maskings
 	requiredMasks audit.Masks     // secure aggregation settings that the policy requires
 	policy        *audit.Decision // current policy; nil until one is set
-	releases      int             // number of releases that jobs created in the period
+	// releases counts the releases in the report's date range, excluding rollbacks.
+	releases int
 	actState
 }
 
-// New builds a report for the period in cfg from the records of a verified log. The oldest records
-// may have no date. They are included if they could fall within the period.
+// New builds a report from the records of a verified audit log, for the date range in cfg. The
+// oldest records in a log may have no date. They are included if they could fall within that range.
 func New(records []audit.Record, cfg Config) *Report {
 	r := builder{jobs: map[string]*Job{}, nodes: map[string]*Node{}, Report: &Report{
 		Root: cfg.Root, Records: len(records), From: cfg.From, To: cfg.To, AsOf: cfg.AsOf,
@@ -46,7 +48,9 @@ func New(records []audit.Record, cfg Config) *Report {
 	genesis := records[0].(*audit.Genesis)
 	r.Cluster, r.inPeriod = genesis.Cluster, true
 	end, day, dated := 0, dayOf(genesis.TimeMS), false
-	for i, record := range records { // scan all records: a wrong clock can put dates out of order
+	// Find the last record in the report's date range. Do not stop at the first later date, because
+	// a wrong clock can put dates out of order.
+	for i, record := range records {
 		if d, ok := record.(*audit.Dated); ok {
 			day = dayOf(d.TimeMS)
 			if !dated {
@@ -74,7 +78,9 @@ func New(records []audit.Record, cfg Config) *Report {
 		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	r.OutsideRounds.recordPolicy() // notes the policy in force even if the period has no records
+	// The loop above notes the policy only for records in the report's date range. Note it here
+	// too, in case that range contains no records.
+	r.OutsideRounds.recordPolicy()
 	r.addNodes()
 	r.addOrders(records[:end])
 	r.Summary = r.summary()
@@ -195,7 +201,9 @@ func (r *builder) readJob(record audit.Record) {
 			"all rounds up to round %d",
 			len(x.Nodes), x.To)
 	case *audit.Released:
-		if r.act.Text != "" { // the release is the result of a rollback
+		// A person's action produced this release, which means that it is a rollback. Report that
+		// action instead of a new release.
+		if r.act.Text != "" {
 			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
 			break
 		}
@@ -252,7 +260,8 @@ func (r *builder) openRound(j *Job, x *audit.RoundOpened) {
 	}
 }
 
-// job returns the named job, and marks it as active if the current record is in the period.
+// job returns the named job. If the current record is in the report's date range, it also marks the
+// job as active, so that the report includes it.
 func (r *builder) job(name string) *Job {
 	j := r.jobs[name]
 	j.active = j.active || r.inPeriod

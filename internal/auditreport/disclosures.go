@@ -7,28 +7,33 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// OutsideRounds describes the information that nodes may send in addition to the updates of
-// training jobs. It is derived from the officers' policy and the rounds in the log. The log
-// contains neither the information itself nor the nodes' settings.
+// OutsideRounds is the section of the report on what nodes may send besides their training updates,
+// such as live metrics. It can only state what was permitted, based on the officers' policy and the
+// rounds in the audit log. The log does not record what nodes actually sent or how they were
+// configured.
 type OutsideRounds struct {
 	Disclosures []Disclosure `json:"disclosures"`
 	// SwitchedOff lists the conditions under which nodes stop sending the information in
 	// Disclosures.
 	SwitchedOff []string `json:"switched_off"`
 
-	// Allowed and Forbidden are true if the officers' policy allowed or forbade the disclosures at
-	// some time in the period. Both can be true.
+	// Allowed is true if the officers' policy allowed nodes to send this information at some time
+	// in the report's date range. Forbidden is true if the policy forbade it at some time. Both are
+	// true if the policy changed.
 	Allowed   bool `json:"allowed"`
 	Forbidden bool `json:"forbidden"`
-	// Changes lists the policy decisions that allowed or forbade the disclosures, up to the end of
-	// the period.
+	// Changes lists the policy decisions that allowed or forbade sending the information in
+	// Disclosures, up to the report's last day.
 	Changes []Event `json:"changes"`
-	// ProtectedNodes lists the nodes that sent an update in a masked or private round, up to the
-	// end of the period.
+	// ProtectedNodes lists the nodes that had sent an update in a masked or private round by the
+	// report's last day. These nodes no longer send the information in Disclosures.
 	ProtectedNodes []string `json:"protected_nodes"`
-	Always         string   `json:"always"` // what nodes send regardless of these conditions
+	// Always describes what nodes still send when the conditions in SwitchedOff apply.
+	Always string `json:"always"`
 
-	forbids bool // true if the policy at the current record forbids the disclosures
+	// forbids is true if the policy, as of the record being read, forbids sending the information
+	// in Disclosures.
+	forbids bool
 }
 
 // Disclosure is one kind of information that nodes send without secure aggregation or noise.
@@ -80,8 +85,10 @@ func newOutsideRounds() OutsideRounds {
 	}
 }
 
-// readOutsideRounds tracks whether the policy forbids disclosures and which nodes are protected. It
-// must be called after the builder's other read methods have processed the record.
+// readOutsideRounds updates the report's OutsideRounds section for one audit record. It tracks
+// whether the policy forbids sending information such as live metrics, and which nodes have trained
+// in masked or private rounds. It relies on the builder's other read methods, which must process
+// the record first.
 func (r *builder) readOutsideRounds(record audit.Record) {
 	o := &r.OutsideRounds
 	forbids := r.policy != nil && r.policy.Epsilon != "" || r.requiredMasks != audit.Masks{}
@@ -106,7 +113,8 @@ func (r *builder) readOutsideRounds(record audit.Record) {
 	}
 }
 
-// recordPolicy records that the current policy was in force at some time in the period.
+// recordPolicy sets Allowed or Forbidden, according to the current policy. It is called for each
+// policy that was in force during the report's date range.
 func (o *OutsideRounds) recordPolicy() {
 	o.Allowed, o.Forbidden = o.Allowed || !o.forbids, o.Forbidden || o.forbids
 }

@@ -12,20 +12,23 @@ import (
 // Masking describes the secure aggregation of one round attempt, as recorded in the log.
 type Masking struct {
 	groups.Attempt
-	Members [][]string `json:"members"`  // node names in each group
-	LeftOut []string   `json:"left_out"` // nodes with an accepted update whose group was not summed
+	Members [][]string `json:"members"` // node names in each group
+	// LeftOut lists the nodes whose update was accepted but not used, because their group was
+	// excluded from the sum.
+	LeftOut []string `json:"left_out"`
 
 	cohort []string
-	group  map[string]int // group index of each member; nil after the attempt ends
+	// group maps each node's name to the index of its group. It is nil once the attempt has ended.
+	group map[string]int
 }
 
 // Maskings maps the name of each masked job to its latest attempt. The Read method updates that
 // attempt in place until the attempt ends.
 type Maskings map[string]*Masking
 
-// pendingKeyPrefix is the prefix of the Maskings key that records whether a job's pending update
-// enables secure aggregation. The key cannot collide with a job name, because names contain no
-// spaces.
+// pendingKeyPrefix marks a special entry in Maskings. If a job has new settings that have not taken
+// effect yet, the entry for this prefix plus the job's name records whether they enable secure
+// aggregation. The key cannot collide with a job's name, because names contain no spaces.
 const pendingKeyPrefix = "update of "
 
 // Read processes the next record of a verified log.
@@ -59,7 +62,9 @@ func (all Maskings) Read(record audit.Record) {
 			m.Groups[i].Sharers = uint32(bits.OnesCount64(set))
 		}
 	case *audit.BatchAccepted:
-		if m := all[r.Job]; m != nil { // all updates in a batch are from one group
+		// In a masked round, all updates in a batch come from one group, so the first node
+		// identifies the group.
+		if m := all[r.Job]; m != nil {
 			m.Groups[m.group[r.Accepted[0].Node]].Survivors += uint32(len(r.Accepted))
 		}
 	case *audit.RoundCut:
@@ -79,8 +84,9 @@ func (all Maskings) Read(record audit.Record) {
 	}
 }
 
-// advance moves a job's current attempt to the given step and returns the attempt. An empty step
-// ends the attempt. It returns nil for an unmasked job.
+// advance records that a job's current attempt has reached the given step of secure aggregation,
+// and returns the attempt. An empty step means that the attempt has ended. It returns nil for an
+// unmasked job.
 func (all Maskings) advance(job, step string) *Masking {
 	m := all[job]
 	if m == nil {
@@ -131,7 +137,9 @@ func thresholds(g groups.Group) string {
 		g.Threshold, g.HideAmong, g.Colluders)
 }
 
-// incidentFormats maps each incident reason of masked rounds to its format string.
+// incidentFormats holds the report's message for each kind of incident that can occur in a masked
+// round. Each is a format string whose arguments are the node or group, and a phrase that names the
+// round.
 var incidentFormats = map[string]string{
 	audit.ReasonWrongShare:  "node %s returned an incorrect secret share%s",
 	audit.ReasonWrongDealer: "node %s distributed secret shares that do not reconstruct its seed%s",
