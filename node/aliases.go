@@ -28,7 +28,7 @@ type (
 	// SpentDays is the privacy budget that rows have spent, grouped by the day on which they
 	// arrived.
 	SpentDays = budget.SpentDays
-	// SpentPeriod is the privacy budget spent by each row whose key first reached the node within a
+	// SpentPeriod is the privacy budget spent on the rows that first reached the node within a
 	// range of UTC days.
 	SpentPeriod = budget.SpentPeriod
 )
@@ -38,36 +38,42 @@ const (
 	OutcomePending = outbox.OutcomePending
 	OutcomeCounted = outbox.OutcomeCounted
 	OutcomeRefused = outbox.OutcomeRefused
-	// A masked update with a receipt has the outcome OutcomeReceived until its round ends. It then
-	// becomes OutcomeCounted, or OutcomeUncounted if its group or the attempt failed.
+	// OutcomeReceived means that a coordinator has issued a receipt for a masked update, but the
+	// round has not ended. When the round ends, the outcome becomes OutcomeCounted. It becomes
+	// OutcomeUncounted instead if the node's group or the whole attempt failed.
 	OutcomeReceived  = outbox.OutcomeReceived
 	OutcomeUncounted = outbox.OutcomeUncounted
 )
 
 // Aliases for types in packages store and inference, kept for compatibility.
 type (
-	// Store is an alias for store.Store.
+	// Store is one encrypted table of a node's private data. It is an alias for store.Store.
 	Store = store.Store
-	// Part is an alias for store.Part.
+	// Part names a split of a node's rows, such as the training rows. It is an alias for
+	// store.Part.
 	Part = store.Part
-	// Shares is an alias for store.Shares.
+	// Shares holds the percentage of imported rows that goes to each split. It is an alias for
+	// store.Shares.
 	Shares = store.Shares
-	// Source is an alias for store.Source.
+	// Source describes a file to import and how to read it. It is an alias for store.Source.
 	Source = store.Source
-	// Import is an alias for store.Import.
+	// Import describes a file that has been imported. It is an alias for store.Import.
 	Import = store.Import
-	// Imported is an alias for store.Imported.
+	// Imported is the result of importing a file. It is an alias for store.Imported.
 	Imported = store.Imported
 
-	// ErrorReply is an alias for inference.ErrorReply.
+	// ErrorReply is the JSON response to a failed request. It is an alias for inference.ErrorReply.
 	ErrorReply = inference.ErrorReply
-	// Feedback is an alias for inference.Feedback.
+	// Feedback is the true outcome of a prediction. It is an alias for inference.Feedback.
 	Feedback = inference.Feedback
-	// FeedbackTaken is an alias for inference.FeedbackTaken.
+	// FeedbackTaken is the response to feedback that the node accepted. It is an alias for
+	// inference.FeedbackTaken.
 	FeedbackTaken = inference.FeedbackTaken
-	// ModelInUse is an alias for inference.ModelInUse.
+	// ModelInUse describes a release that the node is serving. It is an alias for
+	// inference.ModelInUse.
 	ModelInUse = inference.ModelInUse
-	// Tensor is an alias for inference.Tensor.
+	// Tensor is an input or output of the Open Inference Protocol. It is an alias for
+	// inference.Tensor.
 	Tensor = inference.Tensor
 )
 
@@ -94,13 +100,14 @@ var (
 	ErrUnknownPrediction = inference.ErrUnknownPrediction
 )
 
-// Parts calls store.Parts.
+// Parts returns all splits into which a node's rows are divided. It calls store.Parts.
 func Parts() []Part { return store.Parts() }
 
-// DefaultShares calls store.DefaultShares.
+// DefaultShares returns the default percentage of rows in each split. It calls store.DefaultShares.
 func DefaultShares() Shares { return store.DefaultShares() }
 
-// ParseShares calls store.ParseShares.
+// ParseShares parses the percentage of rows in each split, such as "70/20/10". It calls
+// store.ParseShares.
 func ParseShares(text string) (Shares, error) { return store.ParseShares(text) }
 
 // OpenStore opens the store in a node's directory. It creates the store and the data key if they do

@@ -15,9 +15,10 @@ import (
 // Complete.
 func (d *Description) Personalises() bool { return d.Personalise != nil && *d.Personalise }
 
-// personalisesByDefault returns the default of personalise. It must be called before the other
-// defaults are filled in. The default is false for a custom or imported model, because its user
-// expects the predictions of exactly that model.
+// personalisesByDefault reports whether nodes create personal models when the job does not set
+// personalise. It must be called before the other defaults are filled in. It returns false for a
+// custom or imported model, because the user who supplied the model expects its predictions to be
+// unchanged.
 func (d *Description) personalisesByDefault(b Basis) bool {
 	unnamed := *d
 	if reflect.DeepEqual(d.Architecture, model.Architecture{Name: model.TreesName}) {

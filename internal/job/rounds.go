@@ -19,9 +19,10 @@ func DefaultRounds(p fedavg.Privacy) uint64 {
 	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
 }
 
-// runsPerBudget divides the default number of rounds for each run of a recurring private job. Short
-// runs are enough because each run continues from the last release. They also need less noise,
-// which matters because many runs read the same row.
+// runsPerBudget shortens the runs of a recurring private job. By default, each run has the usual
+// number of rounds divided by this value. Short runs are enough, because each run continues from
+// the last release. They also need less noise, because all runs that read a row share that row's
+// privacy budget.
 const runsPerBudget = 10
 
 // trainingLength is the default training length of a job that does not set rounds.
@@ -36,25 +37,29 @@ func lengthFor(schema *schemas.Schema, p fedavg.Privacy) trainingLength {
 	switch {
 	case p.Protects() && readsVectors(schema):
 		return trainingLength{rounds: privateEncoderRounds}
-	case p.Protects(): // no early stopping, because nodes do not evaluate the model
+	// A private job cannot stop early, because its nodes send no evaluations of the model.
+	case p.Protects():
 		return trainingLength{rounds: DefaultRounds(p)}
 	case readsVectors(schema) && readsOnlyVectors(schema) && schema.Classes() > manyClasses:
-		// Accuracy rarely drops with more rounds, and a small validation set could pick an early
-		// round at random, so release the last round.
+		// This job classifies the vectors of a pretrained encoder into many classes. The accuracy
+		// of such a model rarely drops with more rounds, so release the last round's model. With a
+		// small validation set, an early round could look best by luck.
 		return trainingLength{rounds: 200, patience: 30, releaseLast: true}
-	// large models, whose rounds are more expensive
+	// Models with images or embeddings are large and their rounds are expensive, so they get fewer
+	// rounds and stop sooner.
 	case schema.Image != nil || len(schema.Tables()) > 0:
 		return trainingLength{rounds: 100, patience: 5}
 	}
 	return trainingLength{rounds: 200, patience: 10}
 }
 
-// completeLength sets rounds and the early stopping rule for a job that does not set rounds. The
-// model family's default length takes precedence over l.
+// completeLength sets the number of rounds and the early stopping rule for a job that does not set
+// rounds. It uses the defaults in l, unless the model family, such as trees, has its own.
 func (d *Description) completeLength(b Basis, l trainingLength) {
 	f, protection := d.FamilyPart(), mechanism.Of(d.Privacy).Part
-	// Early stopping needs evaluations. Enabling it without them would cause an error about a key
-	// that the user did not set.
+	// The model family's default length relies on early stopping, so use it only if nodes send
+	// evaluations. Otherwise the job would be rejected because of a stop_early setting that the
+	// user never wrote.
 	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
 		l = trainingLength{rounds: f.UsualRounds, patience: f.Patience}
 	}
@@ -64,8 +69,9 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	case recurs && !protection.Has(capability.Rereading):
 		l.rounds /= runsPerBudget
 	case recurs && f.Has(capability.Gradients) && !f.Has(capability.Deltas):
-		// The model recomputes its counts at a fixed interval of rounds, so all runs must have the
-		// same length.
+		// This recommender combines a network with item counts, and rebuilds the counts in the
+		// first round of each run. That round is identified by its number, so all runs must have
+		// the same length and cannot stop early.
 		l = trainingLength{rounds: FixedRounds}
 	}
 	d.Rounds = l.rounds
@@ -79,8 +85,9 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	if !b.hasKey("stop_early.min_gain") && stop.Patience > 0 {
 		stop.MinGain = cmp.Or(stop.MinGain, defaultMinGain)
 	}
-	// Robust rules do not protect evaluations, so a Byzantine node could make the first round look
-	// best.
+	// By default, release the model of the best round, but not if the job uses robust aggregation.
+	// Such a job expects Byzantine nodes, and robust aggregation does not protect evaluations. A
+	// Byzantine node could therefore make the first round look best.
 	if cmp.Or(d.Robust.Rule, "mean") == "mean" && d.Publish != jobspec.PublishNone && !l.releaseLast {
 		d.Release = cmp.Or(d.Release, ReleaseBest)
 	}

@@ -26,7 +26,9 @@ func SchemaRemovals(was, now *schemas.Schema) string {
 		switch values := missingIn(c.Categories, old.Categories); {
 		case !ok:
 			lost = append(lost, "column "+old.Name)
-		case c.Kind != old.Kind: // changing the kind is deliberate, so do not report it as a removal
+		// A user who changes a column's kind does so deliberately, so its lost categories or range
+		// are not reported.
+		case c.Kind != old.Kind:
 		case values != "":
 			lost = append(lost, fmt.Sprintf("values of %s (%s)", old.Name, values))
 		case c.Min > old.Min || c.Max < old.Max:

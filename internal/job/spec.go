@@ -17,8 +17,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// bindings links each key of the description to its field in the specification s, in both
-// directions. Spec applies the bindings in this order and reports the first error.
+// bindings pairs each setting of the job description with its field in the specification s. Each
+// pair (a binding) can copy the value in either direction. Spec applies the bindings in this order
+// and reports the first error.
 func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 	const day = 24 * time.Hour
 	defaults := Defaults()
@@ -71,14 +72,15 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 	}
 }
 
-// Spec converts a description, after Complete, to the specification that is sent to the
-// coordinators. schema is nil if the job's trainers have their own data. The validation and public
-// files are sent separately.
+// Spec converts a job description to the specification that is sent to the coordinators. Call
+// Complete first, to fill in the defaults. schema is nil if the job's trainers have their own data.
+// The files of validation rows and public rows are sent separately.
 //
 // Spec rejects only values that the specification cannot represent. The coordinators validate the
 // rest, because other clients also send specifications; see state.CheckSpec.
 func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
-	// check these first, because the cohort is derived from them
+	// Check the secure aggregation settings first, because the default cohort size is derived from
+	// them. Otherwise a mistake in them could be reported as an invalid cohort size.
 	if err := mechanism.CheckMasks(d.Privacy); err != nil {
 		return nil, err
 	}
@@ -97,7 +99,9 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 		}
 	}
 	if s.PrunePercent == 0 {
-		s.GatePrunedPpm = 0 // coordinators of protocol version 1 do not have this field
+		// The job has no pruned variant, so omit that variant's quality gate. Coordinators of
+		// protocol version 1 do not support this field.
+		s.GatePrunedPpm = 0
 	}
 	if schema == nil {
 		s.Examples = TrainerDataSchema()
@@ -105,7 +109,9 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 	}
 	s.Schema = schema.Encode()
 	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.DefaultStudentRate {
-		s.StudentRate = 0 // 0 makes the student use the job's learning rate
+		// A student that reads ids, texts or images defaults to the job's learning rate, which the
+		// value 0 selects.
+		s.StudentRate = 0
 	}
 	return s, nil
 }
@@ -125,15 +131,16 @@ func FromSpec(s *choirv1.JobSpec) (Description, error) {
 	return d, nil
 }
 
-// TrainerDataSchema returns a placeholder example shape for jobs whose trainers have their own
-// data. choir never sees those examples, and treats their summed evaluations as those of a
-// classification task.
+// TrainerDataSchema returns a placeholder for the shape of the examples in a job whose trainers
+// read their own data. choir never sees those examples. The placeholder has two outputs, so that
+// the trainers' evaluations are treated as those of a classifier.
 func TrainerDataSchema() *choirv1.Examples {
 	return &choirv1.Examples{Input: []uint32{1}, Outputs: 2}
 }
 
-// algorithm binds the keys that configure the algorithm. It also binds the window key, because the
-// specification stores the window in the algorithm's privacy settings.
+// algorithm returns the binding that copies the algorithm settings between the description and the
+// specification. It also copies the window setting, which the specification stores among the
+// algorithm's privacy settings.
 func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	return binding{
 		write: func() (err error) {
@@ -158,8 +165,9 @@ func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	}
 }
 
-// recurrence binds the every key. The coordinators increase the specification's Rounds with each
-// run, so the number of rounds per run is stored separately, in EveryRounds.
+// recurrence returns the binding for the setting "every", which makes a job recur. The coordinators
+// increase the specification's Rounds with each run, so the number of rounds per run is stored
+// separately, in EveryRounds.
 func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 	return binding{
 		write: func() error {
@@ -184,8 +192,8 @@ func writeDuration(d *time.Duration) (uint64, error) {
 		7*24*time.Hour)
 }
 
-// readOptionalBool returns nil for false, because a field that is empty in the specification
-// corresponds to an unset key.
+// readOptionalBool converts a boolean field of a job specification to an optional setting. The
+// specification does not distinguish false from unset, so false becomes nil.
 func readOptionalBool(on bool) *bool {
 	if !on {
 		return nil
@@ -195,7 +203,8 @@ func readOptionalBool(on bool) *bool {
 
 func readDuration(ms uint64) *time.Duration { return new(fromMilliseconds(ms)) }
 
-// gate binds the tolerance of a quality gate, which the specification stores in millionths.
+// gate returns the binding for the tolerance of a quality gate. The job description holds the
+// tolerance as a fraction, and the specification holds it in millionths.
 func gate(key string, value *float64, field *int64) binding {
 	return converted(value, field, func(share float64) (int64, error) {
 		if share < 0 || share > 1 {
@@ -205,8 +214,8 @@ func gate(key string, value *float64, field *int64) binding {
 	}, fromMillionths)
 }
 
-// student binds the student's architecture. The specification stores it as JSON, or omits it if it
-// is the default.
+// student returns the binding that copies the student's architecture between the job description
+// and the specification. The specification stores the architecture as JSON, and omits the default.
 func student(value *model.Architecture, field *[]byte) binding {
 	return binding{
 		write: func() (err error) {

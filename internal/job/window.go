@@ -38,7 +38,9 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	}
 	runs := 1
 	if d.Every != 0 {
-		// An interval below one minute is rejected later, so assume at least a minute.
+		// A job whose runs are less than a minute apart is rejected later, with its own error
+		// message. Assume at least a minute here, so that such a job does not fail on the number of
+		// rounds first.
 		runs = mechanism.MaxRunsPerRow(p.Window, max(d.Every, time.Minute))
 	}
 	rounds := min(d.Rounds, 1e6) * uint64(runs)
@@ -53,19 +55,21 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	return nil
 }
 
-// fullRateRounds is the threshold above which a recurring job lowers its default learning rate. It
-// counts the rounds that read the same row.
+// fullRateRounds determines when a recurring private job lowers its default learning rate. The rate
+// is lowered if more than this many rounds can read the same row; see recurringRate.
 const fullRateRounds = 15
 
 // recurringRate returns the learning rate of a recurring private job. The runs and rounds arguments
 // are the total numbers of runs and rounds that read each row. For other jobs it returns the rate
 // in the settings. s.Privacy must come from protect.Plan.
 //
-// DP-SGD's default rate suits a short training. A recurring job has time to converge, and benefits
-// from smaller steps, which average out the noise. The rate is therefore divided by the square root
-// of the number of rounds. When the noise is high, the default rate already falls by that factor
-// too, so the steps within one window add up to about the same distance however many rounds there
-// are.
+// DP-SGD's default rate suits a job with few rounds. A recurring job has time to converge, and
+// benefits from smaller steps, which average out the noise. The rate is therefore divided by the
+// square root of the number of rounds.
+//
+// More rounds also need more noise. At high noise, this lowers the default rate by the same factor
+// a second time. The rate is then inversely proportional to the number of rounds, so the total step
+// length over all rounds that read a row stays about the same.
 func recurringRate(s fedavg.Settings, runs, rounds int) float64 {
 	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
 	if runs < 2 || rounds <= fullRateRounds || part.Has(capability.Rereading) ||

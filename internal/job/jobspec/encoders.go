@@ -15,9 +15,12 @@ type Encoder struct {
 	Blob   [32]byte
 }
 
-// Encoders returns the encoders that a job refers to by digest, or nil for a query. It also accepts
-// the compact specification that Outline produces. Because the state machine uses the result,
-// Encoders reads only three schema keys: name, encoder and digest.
+// Encoders returns the pretrained encoders that a job's schema refers to by digest. It returns nil
+// for a query. It also works on a specification whose schema has been shortened by Outline.
+//
+// The coordinators' replicated state machine uses the result, which must therefore be the same in
+// every version of choir. For that reason, Encoders reads only three keys of each column: name,
+// encoder and digest.
 func Encoders(spec *choirv1.JobSpec) (all []Encoder) {
 	if !bytes.Contains(spec.GetSchema(), []byte(`"digest"`)) || IsQuery(spec) {
 		return nil
@@ -26,7 +29,7 @@ func Encoders(spec *choirv1.JobSpec) (all []Encoder) {
 		Columns []struct{ Name, Encoder, Digest string }
 	}
 	if json.Unmarshal(spec.Schema, &s) != nil {
-		return nil // a malformed schema is rejected elsewhere
+		return nil // A malformed schema is reported when the job is validated, so it needs no error here.
 	}
 	for _, c := range s.Columns {
 		if id, err := hex.DecodeString(c.Digest); err == nil && len(id) == 32 {

@@ -9,9 +9,11 @@ import (
 
 // Sets holds the fixed sets of a masked job, which are used to sample its cohorts.
 type Sets struct {
-	Fixed   [][]string // the sorted members of each set
-	Former  [][]string // the sets before a regrouping, which are restored if possible
-	MinSize int        // size of a new set
+	Fixed [][]string // the sorted node names of each current fixed set
+	// Former holds the fixed sets that the job had before an operator last ran choir job regroup.
+	// Their members are sampled together, so that the same sets can be formed again.
+	Former  [][]string
+	MinSize int // number of nodes needed to form a new fixed set
 }
 
 // Sample selects a cohort from the sorted list of available nodes (free). The want argument is the
@@ -37,8 +39,8 @@ func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []strin
 	return cohort
 }
 
-// samplingUnits partitions the free nodes into groups that are selected as a whole. order maps each
-// free node to a random number.
+// samplingUnits partitions the available nodes (free) into groups. Sample selects either all nodes
+// of a group or none of them. The order argument maps each available node to a random number.
 func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]string) {
 	placed := map[string]bool{}
 	unable := func(node string) bool { _, ok := order[node]; return !ok || placed[node] }
@@ -58,7 +60,8 @@ func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]st
 		}
 	}
 	newcomers := slices.DeleteFunc(slices.Clone(free), unable)
-	// use the low bits, because Sample orders the groups by the high bits
+	// Shuffle the nodes that belong to no fixed set. Sample later sorts the groups by the same
+	// random numbers, so use only the low 32 bits here to keep the two orders independent.
 	slices.SortStableFunc(newcomers,
 		func(a, b string) int { return cmp.Compare(uint32(order[a]), uint32(order[b])) })
 	return slices.AppendSeq(lots, slices.Chunk(newcomers, s.MinSize))

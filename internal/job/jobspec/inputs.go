@@ -15,8 +15,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// View returns the schema with the input encoding that the settings select, or that the model
-// family requires. Architectures are derived from this view. It returns nil if schema is nil.
+// View returns the schema with the job's input encoding, which defines how columns are converted to
+// model inputs. The encoding comes from the inputs setting, or from the model family if the family
+// requires a particular one. Model architectures are derived from the returned schema. View returns
+// nil if schema is nil.
 func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	if schema == nil {
 		if cmp.Or(s.Inputs, schemas.InputsStandard) != schemas.InputsStandard {
@@ -51,14 +53,15 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	case inputs == schemas.InputsBins || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
 			" is %s, which %s cannot read; expected standard, piecewise or raw", inputs, f.Name)
-	case inputs == schemas.InputsStandard || inputs == schemas.InputsRaw: // these need no histograms
+	// Standard and raw inputs need no histograms from the nodes, so there is nothing more to check.
+	case inputs == schemas.InputsStandard || inputs == schemas.InputsRaw:
 		return view, nil
 	}
 	return view, Declared{Family: f, Protection: protectionOf(s.Privacy)}.Check(needs)
 }
 
-// withTexts returns the view that passes stored raw texts to an external trainer. It returns nil if
-// the schema stores no raw texts.
+// withTexts returns the schema with an input encoding that passes the original text of text columns
+// to an external trainer. It returns nil if no column of the schema keeps its original text.
 func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 	view, err := schema.WithInputs(textvalue.Inputs)
 	switch {
@@ -72,9 +75,9 @@ func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 	return view, nil
 }
 
-// UnusedColumnsNote returns a note that lists the columns that a tree model ignores because they
-// cannot be binned. It returns "" if there are none, if the view does not use bins, or if view is
-// nil.
+// UnusedColumnsNote returns a note that lists the columns that a tree model ignores. Trees can use
+// only columns whose values are divided into bins. The result is "" if no column is ignored, if the
+// schema's input encoding has no bins, or if view is nil.
 func UnusedColumnsNote(view *schemas.Schema) string {
 	if view == nil || view.Bins() == nil {
 		return ""
@@ -94,11 +97,15 @@ func UnusedColumnsNote(view *schemas.Schema) string {
 		strings.Join(slices.Compact(names), ", "))
 }
 
-// viewOf is like View but also takes the job's specification into account.
+// viewOf returns the schema with the job's input encoding, as View does. Unlike View, it ignores
+// the privacy settings of a job that starts from an existing release, and adds the job's name to
+// errors.
 func viewOf(
 	spec *choirv1.JobSpec, s fedavg.Settings, schema *schemas.Schema,
 ) (*schemas.Schema, error) {
-	if spec.Start != nil { // the starting release has the statistics, so no node sends histograms
+	// A job that starts from a release reuses that release's column statistics, so nodes send no
+	// histograms. Clear the privacy settings, or View would reject encodings that need histograms.
+	if spec.Start != nil {
 		s.Privacy = fedavg.Privacy{}
 	}
 	view, err := View(&s, schema)

@@ -19,8 +19,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Job is a parsed job whose parts have been checked for compatibility. Nodes use it to train, and
-// coordinators use it to aggregate updates.
+// Job is a parsed job specification whose settings are known to be compatible with each other.
+// Nodes use it to train, and coordinators use it to aggregate updates.
 type Job struct {
 	*fedavg.Algorithm
 	// Schema describes the rows, with the job's input encoding. It is nil if the examples are
@@ -29,16 +29,21 @@ type Job struct {
 	Task       task.Task // what the model predicts
 	Protection protect.Protection
 	Declared   Declared
-	Review     review.Layout // see WithReview
+	// Review describes how an evaluation round compares several models on the same rows. WithReview
+	// sets it.
+	Review review.Layout
 	// Query is nil unless the job is a query. A query has no algorithm, task or protection.
 	Query *query.Plan
 
-	steps    []int32 // see WithSteps
-	compared int     // number of variants per release if gate_answers is on; otherwise 0
+	steps []int32 // the round's quantisation steps for compressed updates; set by WithSteps
+	// compared is the number of variants of a release whose predictions are compared with each
+	// other. It is 0 unless the job enables gate_answers.
+	compared int
 }
 
-// Builder creates an algorithm from a specification. Algorithm is the usual Builder. An experiment
-// supplies its own if its algorithm has parts that a specification cannot describe.
+// Builder creates a training algorithm from a job specification. Most callers use the function
+// Algorithm as their Builder. An experiment supplies its own if a specification cannot fully
+// describe its algorithm.
 type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
 
 // Parse builds a Job from a specification. If build is nil, Parse uses Algorithm. It parses the
@@ -81,7 +86,8 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 // IsQuery reports whether a job is a query, which trains no model.
 func IsQuery(spec *choirv1.JobSpec) bool { return len(spec.GetQuery()) > 0 }
 
-// checkParts checks that the job's settings are compatible with the parts of its algorithm.
+// checkParts returns an error if one of the job's settings needs a capability that the job's model
+// family, privacy protection or update encoding does not provide.
 func (j Job) checkParts(spec *choirv1.JobSpec) error {
 	return capability.Check(append(j.Declared.Evaluated(spec),
 		familyOf(spec, j.Network.Family()), mechanism.Of(j.Privacy).Part, j.Masks().Part(),
@@ -96,8 +102,8 @@ func (j Job) checkParts(spec *choirv1.JobSpec) error {
 		capability.Setting("public", len(spec.Public) > 0 && !spec.Imported, capability.Native))...)
 }
 
-// WithSteps returns a copy of the job for a round in which the adaptive codec uses the given
-// quantisation steps.
+// WithSteps returns a copy of the job that compresses updates with the given quantisation steps.
+// The steps are used by the adaptive codec, which adjusts them from round to round.
 func (j Job) WithSteps(steps []int32) Job {
 	if j.Query == nil {
 		j.Algorithm, j.steps = j.Algorithm.At(steps), steps
@@ -112,9 +118,10 @@ func (j Job) WithReview(models int, served bool) Job {
 	return j
 }
 
-// Distances returns the layout of the values that measure how far the predictions of a release's
-// variants differ. It applies to an evaluation round that compares models row by row (see
-// WithReview). The candidates argument is the number of models that the round evaluates.
+// Distances describes the part of an evaluation update that measures how much the variants of a
+// release differ in their predictions. The candidates argument is the number of models that the
+// round evaluates, including all variants. The result is empty unless the job compares the
+// predictions of at least two variants.
 func (j Job) Distances(candidates int) gate.Layout {
 	if j.compared < 2 {
 		return gate.Layout{}
@@ -123,8 +130,9 @@ func (j Job) Distances(candidates int) gate.Layout {
 		Outputs: j.Network.Outputs()}
 }
 
-// reviewScalars describes the scalars in an evaluation update. The row-by-row comparison of models
-// (see WithReview) comes first, followed by the distances between the variants' predictions.
+// reviewScalars describes and validates the list of numbers (scalars) in the update of an
+// evaluation round. The list starts with the results of comparing several models on the same rows
+// (see WithReview). The distances between the variants' predictions follow.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout
@@ -140,7 +148,8 @@ func (j Job) ForTask(t *choirv1.Task) Job {
 	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
 }
 
-// Since returns a copy of the job for a run that starts after round number began.
+// Since returns a copy of the job for one run of a recurring job. The began argument is the number
+// of the last round before that run.
 func (j Job) Since(began uint64) Job {
 	if j.Query != nil {
 		return j
@@ -187,7 +196,8 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,
-			// histograms are mostly zeros
+			// Input encodings other than the standard one add histograms to the statistics. Those
+			// are mostly zeros, so a sparse update is smaller.
 			Sparse: j.Schema.Inputs() != schemas.InputsStandard &&
 				j.Masks().Part().Has(capability.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
@@ -204,14 +214,16 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	return shape
 }
 
-// Round is like ShapeOf but adds the information that secure aggregation needs.
+// Round returns what is needed to mask and unmask the updates of a round: their shape (see
+// ShapeOf), the bounds of their values, and the secure aggregation settings.
 func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) updatecodec.Round {
 	r := updatecodec.Round{Masks: j.Masks(), Outputs: j.Network.Outputs()}
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		r = updatecodec.Training(j.Algorithm, number)
 		r.Steps = j.steps
-	// Any statistics beyond those of the standard input encoding are counts.
+	// Some input encodings append extra values, such as histograms, to the standard column
+	// statistics. All of these values are counts of rows, so they can be masked with fewer bits.
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		if standard, err := j.Schema.WithInputs(schemas.InputsStandard); err == nil {
 			r.Counts = j.Schema.StatLen() - standard.StatLen()

@@ -24,8 +24,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Encode returns the canonical encoding of an algorithm's settings. It omits codec: none and
-// histograms: exact, which older versions would reject.
+// Encode returns the canonical JSON encoding of an algorithm's settings. It omits the settings
+// "codec: none" and "histograms: exact", because older versions of choir would reject them.
 func Encode(s *fedavg.Settings) ([]byte, error) {
 	plain := *s
 	plain.Compression.Codec = s.Compression.WithDefaults().Codec

@@ -32,8 +32,9 @@ func legacySettings(spec *choirv1.JobSpec) *fedavg.Settings {
 	}
 }
 
-// copyUnchanged copies the numeric fields of a legacy job to its algorithm without applying
-// defaults. In algorithm settings 0 selects a default, but in a legacy job it means 0.
+// copyUnchanged copies the epochs, learning rate and batch size of a job in the legacy format to
+// its algorithm, without applying defaults. In the current format a value of 0 selects the default,
+// but in the legacy format it really means 0.
 func copyUnchanged(a *fedavg.Algorithm, spec *choirv1.JobSpec) error {
 	switch {
 	case spec.Range == 0:
@@ -47,7 +48,8 @@ func copyUnchanged(a *fedavg.Algorithm, spec *choirv1.JobSpec) error {
 
 func hiddenSizes(spec *choirv1.JobSpec) (widths []int) {
 	for _, h := range spec.Hidden {
-		// avoid int overflow; a capped width is still rejected
+		// Cap the layer width so that it fits in a 32-bit int. The capped width is still too large
+		// to pass validation.
 		widths = append(widths, int(min(h, 1<<30)))
 	}
 	return widths

@@ -11,9 +11,10 @@ import (
 // of 44 bytes each, and small enough to be submitted in one message.
 const MaxSchema = 3 << 20
 
-// Outline turns a specification into an outline, the compact form used in the log and in tasks,
-// which refers to its schema by blob ID. The outline keeps only the parts of the schema that the
-// state machine needs: the kind of the label, and the encoders.
+// Outline shortens a job specification in place, so that a large schema is not copied into the
+// replicated log and into every task. The result, called an outline, refers to the full schema by
+// its blob ID. It keeps only the parts of the schema that the coordinators' state machine needs:
+// the kind of the label, and the pretrained encoders.
 func Outline(spec *choirv1.JobSpec) error {
 	s, err := schemas.ParseSchema(spec.Schema)
 	if err != nil {
@@ -37,5 +38,6 @@ func Outline(spec *choirv1.JobSpec) error {
 // must be passed to Fill before it can be parsed.
 func IsOutline(spec *choirv1.JobSpec) bool { return len(spec.GetSchemaBlob()) > 0 }
 
-// Fill replaces an outline's blob reference with the full schema.
+// Fill reverses Outline. It puts the full schema back into the specification, and removes the
+// schema's blob ID.
 func Fill(spec *choirv1.JobSpec, schema []byte) { spec.Schema, spec.SchemaBlob = schema, nil }

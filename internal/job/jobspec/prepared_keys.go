@@ -7,9 +7,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PreparedKeysDigest is used instead of WorkDigest when nodes sign their keys in advance, for an
-// attempt that has not started. The digest covers the given attempt, and the federation, job and
-// round kind of task t. It does not cover a model.
+// PreparedKeysDigest returns the digest that nodes sign when they exchange secure aggregation keys
+// in advance, for an attempt that has not started yet. It takes the place of WorkDigest. The digest
+// covers the given attempt, and the federation, job and round kind of task t. It does not cover a
+// model.
 func PreparedKeysDigest(t *choirv1.Task, attempt *choirv1.RoundKey) [32]byte {
 	var w canon.Writer
 	w.String("choir/ahead/v1")

@@ -7,17 +7,20 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// MaxPublicRows returns the maximum number of rows in a public data set. The set's size in bytes
-// does not bound its memory use: a small image file is resized to the schema's size, and a stored
-// raw text takes 4 KB per row however short it is.
+// MaxPublicRows returns the maximum number of rows in a job's public data set. A limit on the file
+// size is not enough, because a row can be much larger in memory than in the file. A small image is
+// enlarged to the size that the schema specifies, and even a short text takes 4 KB if the schema
+// keeps original texts.
 func MaxPublicRows(s *schemas.Schema) int {
 	switch from, to := s.Place(s.ImageInput()); {
 	case s.ImageInput() == "" &&
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.KeepsText() }):
 	case s.ImageInput() == "":
 		return math.MaxInt
-	case from == to: // one column per pixel; no numeric data set is large enough to reach this limit
+	// The schema has one numeric column per pixel instead of an image column. The limit is higher
+	// here, so that a file that lists the pixels as numbers never reaches it.
+	case from == to:
 		return 1 << 29 / s.Values()
 	}
-	return 1 << 24 / s.Values() // 128 MiB
+	return 1 << 24 / s.Values() // limits the rows to 128 MiB in memory
 }

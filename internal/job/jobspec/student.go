@@ -13,8 +13,11 @@ const DefaultStudentRate = 0.3
 
 // Imported reports whether a job's model is treated as imported from another framework. That is the
 // case if the model reads raw inputs, is trained by an external trainer, is a pretrained image
-// network, or cannot be built at half its width. The default student of such a model is
-// SmallStudent, because a half-width copy would break its channel groups or still be large.
+// network, or cannot be built at half its width.
+//
+// The result determines the default student. A half-width copy of an imported network could still
+// be large, or could break layers that divide their channels into groups. Such a model uses
+// SmallStudent instead.
 func (j Job) Imported(spec *choirv1.JobSpec) bool {
 	switch {
 	case j.Schema == nil:
@@ -47,7 +50,8 @@ func isRaw(s *schemas.Schema) bool {
 	return s.Inputs() == schemas.InputsRaw || s.Inputs() == schemas.InputsRawNaN
 }
 
-// studentView returns the schema that a student uses, in which standard inputs replace raw inputs.
+// studentView returns the schema as the student reads it. If the full model reads raw column
+// values, the student uses the standard input encoding instead. Otherwise the schema is unchanged.
 func studentView(s *schemas.Schema) (*schemas.Schema, error) {
 	if isRaw(s) {
 		return s.WithInputs(schemas.InputsStandard)
@@ -68,9 +72,10 @@ func SmallStudent(s *schemas.Schema) model.Architecture {
 	return model.Architecture{Name: model.WideDeepName, Hidden: []int{32}}
 }
 
-// smallerStudent is like SmallStudent but narrows a perceptron that has more than half as many
-// parameters as the model, down to a minimum of 8 units. The student of a forest is not narrowed,
-// because step functions are hard to approximate.
+// smallerStudent returns SmallStudent, made narrower if necessary. If that student is a multilayer
+// perceptron with more than half of the full model's parameters, its hidden layers are halved
+// repeatedly, down to 8 units. The student of an imported tree ensemble keeps its width, because a
+// small network approximates trees poorly.
 func (j Job) smallerStudent(s *schemas.Schema) model.Architecture {
 	a := SmallStudent(s)
 	for a.Name == "mlp" && a.Hidden[0] > 8 && j.Schema.Inputs() != schemas.InputsRawNaN &&

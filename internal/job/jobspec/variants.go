@@ -33,7 +33,8 @@ func (d Declared) Variants(spec *choirv1.JobSpec) []string {
 	return names
 }
 
-// Variants is like Declared.Variants but derives the declaration from the specification.
+// Variants returns the names of the variants that a job's releases have. It is shorthand for
+// Declare(spec).Variants(spec).
 func Variants(spec *choirv1.JobSpec) []string { return Declare(spec).Variants(spec) }
 
 // NoStudent is the architecture name that disables the student.
@@ -49,8 +50,8 @@ func SpecifiesStudent(spec *choirv1.JobSpec) bool {
 	return len(spec.GetStudent()) > 0 && !DisablesStudent(spec)
 }
 
-// studentOnly reports whether a family supports a student but has no weights to quantise. This
-// applies to imported forests.
+// studentOnly reports whether models of a family can be distilled into a student but cannot be
+// quantised themselves. This is true of imported tree ensembles, which have no weight matrices.
 func studentOnly(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
 
 // DistilsOnPublic reports whether a job's student is trained on the job's public rows. This is the
@@ -68,9 +69,10 @@ func SynthesisesRows(spec *choirv1.JobSpec) bool {
 	return err != nil || schema == nil || compress.Synthesises(schema)
 }
 
-// SamplesFeatures reports whether the coordinators can generate random inputs on which the quality
-// gates compare a model with its quantised variants. Random encoder vectors are good enough for
-// this comparison, but not for training a student.
+// SamplesFeatures reports whether the coordinators can generate random inputs for the job's model.
+// The quality gates use such inputs to compare the model with its quantised variants. Unlike
+// SynthesisesRows, it is also true for columns with a pretrained encoder: random vectors are good
+// enough for this comparison, although not for training a student.
 func SamplesFeatures(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || schema.Image == nil &&
@@ -111,8 +113,10 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if half := j.halfWidthNetwork(); half != nil {
 		return half, nil
 	}
+	// This recommender predicts from item counts alone and has no network to halve, so its
+	// student uses the schema's default architecture.
 	s, err := model.DefaultArchitecture(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
-		j.Schema.Tables()...) // the model has only counts, so there is no network to halve
+		j.Schema.Tables()...)
 	return &s, studentError(err)
 }
 
@@ -122,8 +126,8 @@ func IsPlain(s *schemas.Schema) bool {
 	return ids < 0 && s.Image == nil
 }
 
-// studentFor builds the student architecture that the choose callback returns. The callback
-// receives the schema as the student reads it (see studentView).
+// studentFor builds the network specification of a student. It calls choose to select the
+// architecture, and passes it the schema as the student reads it (see studentView).
 func (j Job) studentFor(
 	spec *choirv1.JobSpec, choose func(*schemas.Schema) model.Architecture,
 ) (_ *model.Spec, err error) {
@@ -136,7 +140,9 @@ func (j Job) studentFor(
 
 func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.Spec, err error) {
 	if a.Layers != nil && a.Loss == "" || j.Network.HasWindow() {
-		a.Loss = j.Network.Spec().Loss // use the model's loss, even if the student sets its own
+		// The student uses the full model's loss if it lists layers but no loss. It also does so if
+		// the full model predicts an interval, even if the student sets its own loss.
+		a.Loss = j.Network.Spec().Loss
 	}
 	if err := a.CheckColumns(j.Schema); err != nil {
 		return s, err
@@ -161,7 +167,9 @@ func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.
 func StudentNeeds(spec *choirv1.JobSpec) uint32 {
 	var a model.Architecture
 	if SpecifiesStudent(spec) {
-		a, _ = decodeStudent(spec.Student) // a malformed student is rejected elsewhere
+		// A malformed student setting is reported when the job is validated, so ignore the error
+		// here.
+		a, _ = decodeStudent(spec.Student)
 	}
 	return a.Protocol()
 }
@@ -178,7 +186,8 @@ func decodeStudent(b []byte) (a model.Architecture, err error) {
 	return a, nil
 }
 
-// studentError rewrites an error about the architecture key so that it refers to the student key.
+// studentError corrects the setting name in an error about a student's architecture. The validation
+// code refers to the job's architecture setting, but the user has to fix the student setting.
 func studentError(err error) error {
 	e := (*setting.Error)(nil)
 	if !errors.As(err, &e) {

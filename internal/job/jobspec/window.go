@@ -9,8 +9,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Runs returns the maximum number of a job's runs that can read the same row, and the number of
-// training rounds per run.
+// Runs returns two numbers that determine how often a private job can read one row. The first is
+// the maximum number of runs that can read the same row, which is 1 for a job that does not recur.
+// The second is the number of training rounds per run.
 func (d Declared) Runs(spec *choirv1.JobSpec) (runs, rounds int) {
 	if spec.EveryMs == 0 {
 		return 1, int(min(spec.Rounds, 1<<30))
@@ -27,8 +28,9 @@ func (d Declared) RoundsOfRow(spec *choirv1.JobSpec) int64 {
 	return int64(runs) * int64(rounds)
 }
 
-// CheckWindow returns an error if the job has a window that is incompatible with its other
-// settings. state.Apply rejects jobs with this check, so its rules must never change.
+// CheckWindow returns an error if the job's window setting is incompatible with its other settings.
+// The replicated state machine (state.Apply) uses this check. Its rules must never change, or
+// replaying an old log would give a different result.
 func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	switch {
 	case d.Privacy.Window == 0:

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// WorkDigest hashes everything in a task that determines a node's update. In a masked round, nodes
-// sign their keys together with this digest, so a node that received a different task than its
-// peers cannot verify their signatures. The digest is the same before and after Fill, and excludes
-// fields that differ between nodes.
+// WorkDigest hashes everything in a task that determines a node's update, except for fields that
+// differ between nodes. In a masked round, each node signs its keys together with this digest. If a
+// coordinator sends one node a different task, that node's check of its peers' signatures fails.
+// The digest is the same whether the task contains the full schema or only its blob ID.
 func WorkDigest(t *choirv1.Task) [32]byte {
 	var w canon.Writer
 	w.String("choir/work/v1")
@@ -65,7 +65,8 @@ func workOf(spec *choirv1.JobSpec) []byte {
 		id := blob.ID(spec.Schema)
 		spec.SchemaBlob = id[:]
 	}
-	spec.Schema, spec.KeepModels = nil, 0 // an operator may change keep_models during a round
+	// Exclude keep_models from the digest, because an operator may change it during a round.
+	spec.Schema, spec.KeepModels = nil, 0
 	// Marshal fails only on a string that is not UTF-8, which a decoded message cannot contain.
 	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(spec)
 	return b

@@ -24,8 +24,9 @@ const (
 	MaxGroup = 64
 )
 
-// Colluders is an optional number of colluding nodes. The zero value selects the default of 1.
-// NoColluders represents an explicit 0 in YAML or JSON.
+// Colluders is the number of nodes that are assumed to collude with malicious coordinators. The
+// zero value means that the setting is absent, and selects the default of 1. An explicit 0 in YAML
+// or JSON is therefore stored as NoColluders.
 type Colluders int
 
 // NoColluders means that no node is assumed to collude with malicious coordinators.
@@ -40,7 +41,9 @@ func (c *Colluders) UnmarshalJSON(text []byte) error { return c.UnmarshalText(te
 // UnmarshalText decodes a number of nodes. It stores 0 as NoColluders.
 func (c *Colluders) UnmarshalText(text []byte) error {
 	n, err := strconv.ParseInt(string(text), 10, 16)
-	if err != nil || Colluders(n) == NoColluders { // CheckMasks rejects other negative values
+	// Reject -1 here, because it would be mistaken for NoColluders. CheckMasks rejects the other
+	// negative values later.
+	if err != nil || Colluders(n) == NoColluders {
 		return fmt.Errorf("%.40q is not a valid number of nodes; expected an integer such as 0 or 1",
 			text)
 	}
@@ -78,7 +81,9 @@ func MasksOf(p Privacy) Masks {
 // LeastSum returns the minimum number of updates that a sum must contain before it may be unmasked.
 func (m Masks) LeastSum() int { return m.HideAmong + m.Colluders }
 
-// Part returns the capabilities that the update encoding (masked or unmasked) needs and offers.
+// Part describes masked or unmasked updates for capability.Check, which detects incompatible job
+// settings. It lists what this kind of update requires from the rest of the job, and what it makes
+// possible.
 func (m Masks) Part() capability.Part {
 	if !m.On {
 		return capability.Part{Role: capability.Encoding, Key: "compression", Name: "the unmasked " +

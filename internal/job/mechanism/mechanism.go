@@ -1,6 +1,6 @@
-// Package mechanism defines a job's privacy settings (differential privacy and secure aggregation),
-// validates them, and declares the capabilities that each protection needs and offers. It is a
-// separate package because training, privacy accounting and the audit log all use these settings
+// Package mechanism defines and validates a job's privacy settings: differential privacy and secure
+// aggregation. It also declares which other job features each protection is compatible with. It is
+// a separate package because training, privacy accounting and the audit log all use these settings
 // and must not import each other.
 package mechanism
 
@@ -70,15 +70,17 @@ const (
 // Protects reports whether nodes train with differential privacy.
 func (p Privacy) Protects() bool { return p.Protect == Example }
 
-// Values of Privacy.Clipping. In the settings that protect.Plan returns, plain clipping is stored
-// as an empty string, and Clip is always set.
+// Values of Privacy.Clipping. protect.Plan replaces "plain" with an empty string, because older
+// versions of choir reject this setting. It also fills in Clip, so an empty string with a non-zero
+// Clip means plain clipping.
 const (
 	CalibratedClipping = "calibrated"
 	PlainClipping      = "plain"
 )
 
-// Calibrates reports whether a job uses calibrated clipping. It works both before and after
-// protect.Plan has filled in the defaults.
+// Calibrates reports whether a job uses calibrated clipping, which avoids the bias that gradient
+// clipping adds to predicted probabilities and means. It works both before and after protect.Plan
+// has filled in the defaults.
 func Calibrates(p Privacy) bool {
 	return p.Protects() && (p.Clipping == CalibratedClipping || p.Clipping == "" && p.Clip == 0)
 }
@@ -94,14 +96,15 @@ const (
 	// CountNoise is the standard deviation of the noise on a node's count of privacy units (rows or
 	// users). The count has sensitivity 1.
 	CountNoise = 20
-	// StatisticsGrid is the fixed-point scale of the noised statistics: one row or user counts as
-	// this integer.
+	// StatisticsGrid is the fixed-point scale of the column statistics in a private job. The
+	// statistics are integers, in which a count of one row or user is stored as StatisticsGrid.
 	StatisticsGrid = 1 << 16
 	// MinNoise and MaxNoise bound the noise multipliers. Less noise gives no privacy, and more
 	// noise prevents learning.
 	MinNoise, MaxNoise = .1, 100
-	// MaxDelta is the largest delta that a job or a privacy cap may have. With a large delta, any
-	// mechanism has an epsilon close to 0.
+	// MaxDelta is the largest differential privacy delta that a job or a limit on privacy spending
+	// may have. A larger delta would make epsilon misleading, because even weak noise would then
+	// have an epsilon close to 0.
 	MaxDelta = 1e-2
 )
 
@@ -120,8 +123,9 @@ func Check(p Privacy) error {
 
 // Kind describes one kind of protection: none, DP-SGD, or DP-SGD with shared noise.
 type Kind struct {
-	Part  capability.Part
-	Noise string // name of the noise mechanism, as recorded in the log and in a node's journal
+	Part capability.Part
+	// name of the noise mechanism in the audit log and the node's records, such as "gaussian"
+	Noise string
 	// Start is the caveat to show for a job that starts from an existing model. It may be empty.
 	Start string
 	// Guarantee describes the privacy guarantee in words.
@@ -139,8 +143,8 @@ var (
 			"differential privacy",
 			Offers: capability.Evaluations | capability.ExactMetrics | capability.Histograms | capability.Epochs |
 				capability.OwnSteps | capability.Rereading}}
-	// Nodes send no evaluations, because noise large enough to hide one row would far exceed the
-	// tolerances of the quality gates.
+	// With DP-SGD, nodes send no evaluations of the model. An evaluation would need enough noise to
+	// hide one row, and that noise would far exceed the tolerances of the quality gates.
 	dpSGDKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: guarantee,
 		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "differential privacy",
 			Needs: capability.ExampleGradients | capability.Rounds, Offers: capability.OwnSteps,
@@ -176,7 +180,9 @@ func Unit(p Privacy) string {
 // DefaultLearningRate returns the default learning rate for DP-SGD with a plain SGD optimiser. The
 // rate decreases as the noise increases.
 func DefaultLearningRate(p Privacy) float64 {
-	if SharesNoise(p) { // the server's optimiser adapts to the noise
+	// With shared noise, the optimiser on the coordinators adapts to the noise level, so the
+	// learning rate does not have to.
+	if SharesNoise(p) {
 		return 1 / p.Clip
 	}
 	return min(1, 1.4/p.NoiseMultiplier) / p.Clip

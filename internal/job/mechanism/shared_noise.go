@@ -8,16 +8,17 @@ import (
 	"choir.example/internal/job/capability"
 )
 
-// With shared noise, each node adds noise of variance σ²/hide_among to its sum of clipped
-// gradients, and masks the result. Every unmasked sum includes at least hide_among honest nodes,
-// and therefore the full variance σ² (Kairouz, Liu and Steinke 2021, "The Distributed Discrete
-// Gaussian Mechanism for Federated Learning with Secure Aggregation"). Unlike in the paper, a node
-// rounds its whole sum once, to the nearest grid step, and the ring is wide enough that sums never
-// wrap around.
+// Shared noise means that the nodes of a masked job divide the differential privacy noise among
+// themselves. Each node adds noise of variance σ²/hide_among to its sum of clipped gradients, and
+// masks the result. Every unmasked sum includes at least hide_among honest nodes, and therefore the
+// full variance σ² (Kairouz, Liu and Steinke 2021, "The Distributed Discrete Gaussian Mechanism for
+// Federated Learning with Secure Aggregation"). There are two differences from the paper. A node
+// rounds its whole sum once, to the nearest point of the quantisation grid. The modulus is also
+// large enough that sums never wrap around.
 //
-// A round has a single step, so a privacy unit affects only its own node's gradients. That node
-// samples its batch in secret, so Poisson sampling amplifies privacy just as it does when each node
-// adds the full noise.
+// A round has a single training step, so a row or user affects only the gradients of its own node.
+// That node samples its batch in secret, so Poisson sampling amplifies privacy just as it does when
+// each node adds the full noise.
 
 // SharedRounds is the default number of rounds of a job with shared noise.
 const SharedRounds = 100
@@ -30,9 +31,10 @@ var sharedNoiseKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee:
 // SharesNoise reports whether each node adds only a share of the noise.
 func SharesNoise(p Privacy) bool { return p.Protect == Example && p.Noise == SharedNoise }
 
-// WithoutPeers returns the settings that determine epsilon if every other node is dishonest, so
-// that only the node's own share of the noise protects it. Without shared noise it returns p
-// unchanged.
+// WithoutPeers returns the privacy settings for the worst case of shared noise, in which every
+// other node is dishonest. A node is then protected only by the noise that it adds itself, so the
+// result has a smaller noise multiplier. If the job does not use shared noise, WithoutPeers returns
+// p unchanged.
 func WithoutPeers(p Privacy) Privacy {
 	if SharesNoise(p) {
 		p.Noise, p.NoiseMultiplier = "", p.NoiseMultiplier/math.Sqrt(float64(MasksOf(p).HideAmong))
@@ -69,33 +71,38 @@ type Grid struct {
 	Clip      int64 // the clip norm
 	Deviation int64 // the standard deviation of one node's noise
 	// Sum bounds each coordinate of the gradient sum, and Noise bounds each coordinate of the
-	// noise. The two are clamped separately before they are added, and the bounds add up to
-	// MaxCoordinate. A node's rows therefore cannot cause an overflow, cause the update to be
-	// rejected, or affect a check word (a checksum in the masked update).
+	// noise. A node clamps the two separately and then adds them. The bounds add up to
+	// MaxCoordinate, so the result is always in range. No choice of rows can therefore cause an
+	// overflow, get the update rejected, or affect the checksums in the masked update.
 	Sum, Noise int64
 }
 
 const (
 	// MaxCoordinate is the largest magnitude of a coordinate in an update.
 	MaxCoordinate = 1 << 23
-	// MaxSampled is the maximum expected number of rows or users in one node's step. A node that
-	// samples more scales its sum down, as it does under a weight cap. The limit leaves enough
-	// headroom even if all gradients point in the same direction: the grid can then hold four times
-	// the average coordinate of their sum.
+	// MaxSampled limits the expected number of rows or users in one node's training step with
+	// shared noise. A node that samples more scales its gradient sum down, as it does when it
+	// exceeds weight_cap. The limit keeps the sum within the range of the quantisation grid. Even
+	// if all gradients point in the same direction, that range is four times the sum's average
+	// coordinate.
 	MaxSampled = 1 << 15
 	// tailDeviations is the number of standard deviations at which the noise is truncated. A sample
 	// exceeds it with probability 1e-57.
 	tailDeviations = 16
-	// minClip keeps the standard deviation above 25 grid steps. By the paper's bound, a sum of h
-	// discrete Gaussians then differs from a single discrete Gaussian by less than
-	// 10·h·exp(−π²·25²), which is negligible.
+	// minClip is the smallest clip norm, in steps of the quantisation grid. It keeps the standard
+	// deviation of each node's noise above 25 steps. The summed noise of h nodes then differs from
+	// a single discrete Gaussian by less than 10·h·exp(−π²·25²), which is negligible (Kairouz, Liu
+	// and Steinke 2021).
 	minClip = 1 << 11
 )
 
-// SharedGrid returns the grid for a model with the given number of parameters. Rounding can
-// increase the distance between two sums by up to √parameters steps, and that amount is subtracted
-// from the clip norm. SharedGrid picks the coarsest grid that loses at most 1/32 of the clip norm,
-// or a coarser one if the noise would not fit otherwise.
+// SharedGrid returns the quantisation grid for a job with shared noise, given the model's number of
+// parameters.
+//
+// Rounding to the grid can increase one row's effect on the gradient sum by up to √parameters grid
+// steps. Nodes compensate by reducing the clip norm by that amount. SharedGrid picks the coarsest
+// grid for which the reduction is at most 1/32 of the clip norm. If the noise would overflow that
+// grid, it picks a coarser one.
 func SharedGrid(p Privacy, parameters int) (Grid, error) {
 	if err := Check(p); err != nil {
 		return Grid{}, err

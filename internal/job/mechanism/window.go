@@ -7,9 +7,10 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// In a job with a window, a round reads only the rows whose keys first reached their node on the
-// round's UTC day or on the preceding days of the window. Each row has exactly one arrival day, so
-// only rounds whose window contains that day spend the row's privacy budget (parallel composition).
+// The window setting restricts a private job to recent rows. A row's arrival day is the UTC day on
+// which its key first reached the node. A round reads only the rows that arrived within the window,
+// which ends on the day of the round. Each row has exactly one arrival day, so its privacy budget
+// is spent only by the rounds whose window contains that day (parallel composition).
 
 const (
 	// MaxWindow is the longest window, in days.
@@ -20,9 +21,10 @@ const (
 	day = 24 * time.Hour
 )
 
-// MaxRunsPerRow returns the maximum number of runs that can read the same row, for a window in
-// days. every is the idle time between two runs, or 0 for a job that runs once. However long the
-// runs take, k runs span at least k-1 idle periods.
+// MaxRunsPerRow returns the maximum number of runs of a recurring job that can read the same row.
+// The window argument is the number of days for which a row is read. The every argument is the idle
+// time between two runs, or 0 for a job that runs once. The result holds even for very short runs,
+// because k runs always span at least k-1 idle periods.
 func MaxRunsPerRow(window int, every time.Duration) int {
 	if window <= 0 || every <= 0 {
 		return 1

@@ -17,17 +17,18 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// RandSource provides one node with a random source for each purpose and round. The zero value uses
-// crypto/rand. Anyone who knows the sampled batches or the noise learns much more than epsilon
-// allows, so neither may be derived from the job's seed.
+// RandSource provides the random numbers that one node uses for differential privacy, with a
+// separate stream for each purpose and round. The zero value uses crypto/rand. The numbers must not
+// be derived from the job's seed, because anyone who can reproduce the sampled batches or the noise
+// learns much more than epsilon allows.
 type RandSource = Chance
 
 // Chance is the type behind the alias RandSource. The public field node.Deps.Chance has this type,
 // so its name must not change.
 type Chance struct {
-	node   string // empty unless seeded
+	node   string // the node's name if the source was created by Seeded; otherwise empty
 	seed   uint64
-	stream io.Reader // nil except in tests
+	stream io.Reader // supplies the seeds in tests (see FromStream); otherwise nil
 }
 
 // Seeded returns a deterministic source for a node in an experiment or a test. It provides no
@@ -54,22 +55,24 @@ func (c RandSource) source(purpose string, round uint64) *dp.Source {
 }
 
 const (
-	// momentShare is the fraction of the statistics' privacy budget that is spent on means and
-	// standard deviations. The rest is spent on category frequencies, which are needed only for
-	// synthetic rows. Gaussian mechanisms compose by adding their inverse variances.
+	// momentShare divides the privacy budget for column statistics. This fraction is spent on means
+	// and standard deviations. The rest is spent on category frequencies, which are needed only to
+	// generate synthetic rows. Each noise variance is divided by its fraction, so the two together
+	// cost as much as a single Gaussian mechanism.
 	momentShare = .8
 )
 
-// NoisedStats holds the statistics about its rows that a node reports once per job. Every value is
-// noised.
+// NoisedStats holds the row count and column statistics that a node reports once in a private job.
+// Every value includes differential privacy noise.
 type NoisedStats struct {
 	// number of rows or users; noise can make it negative
-	Units      int64   `json:"units"`
-	Statistics []int64 `json:"statistics,omitempty"` // see schemas.Bounded
+	Units int64 `json:"units"`
+	// noised column statistics, in the layout of schemas.Bounded
+	Statistics []int64 `json:"statistics,omitempty"`
 }
 
-// NoiseStats adds noise to a node's number of privacy units and, if sums is not nil, to its
-// statistics.
+// NoiseStats adds differential privacy noise to a node's number of rows or users (units). If sums
+// is not nil, it also adds noise to those column statistics.
 func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandSource) NoisedStats {
 	source, count := random.source("entry", 0), []int64{int64(units)}
 	source.AddGaussian(count, mechanism.CountNoise)
@@ -111,8 +114,9 @@ type Sums struct {
 
 // NewSums returns an empty Sums.
 func NewSums(p fedavg.Privacy, s *schemas.Schema) *Sums {
-	// Never collect histograms, because the noise is not calibrated for them. Standard inputs are
-	// valid for every schema.
+	// Switch to the standard input encoding, because other encodings collect histograms, which the
+	// noise is not calibrated to protect. The call cannot fail, because every schema supports the
+	// standard encoding.
 	s, _ = s.WithInputs(schemas.InputsStandard)
 	return &Sums{privacy: p, schema: s, bounded: schemas.CollectBounded(s, nil, nil)}
 }
@@ -131,11 +135,14 @@ func (s *Sums) Noised(random RandSource) NoisedStats {
 	return NoiseStats(s.privacy, s.units, s.bounded, random)
 }
 
-// SampleUsers implements Poisson sampling for users who are too numerous to index. Each call of the
-// returned function starts a step, and returns a predicate that reports whether a user is sampled
-// in that step. A user is sampled if the AES encryption of the user's id, under a secret key for
-// the step, is below the sampling rate. The draws are therefore as independent as those of
-// ConfigureDPSGD, which also come from a cipher.
+// SampleUsers implements Poisson sampling for a node that has too many users to list in memory.
+// Call the returned function once per training step. It returns a predicate that reports whether a
+// given user is in that step's batch.
+//
+// The predicate encrypts the user's id with AES, under a new secret key for each step. It reads the
+// result as a number between 0 and 1, and selects the user if the number is below the sampling
+// rate. These decisions are as independent as those of ConfigureDPSGD, whose random numbers also
+// come from a cipher.
 func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(user uint64) bool {
 	source, threshold := random.source("users", round), uint64(min(p.SampleRate, 1)*0x1p63)
 	return func() func(uint64) bool {
@@ -198,7 +205,9 @@ func (e NoisedStats) ConfigureDPSGD(
 		noiseOf = distributedNoise
 	}
 	noise, steps := noiseOf(p, a.Size(), random.source("noise", w.Round))
-	// Rounding can increase the difference between two sums by up to one grid step per coordinate.
+	// The gradient sum is rounded to a grid before noise is added. Rounding can increase one row's
+	// effect on the sum by up to one grid step per coordinate, so the clip norm below is reduced by
+	// this fraction.
 	rounding := math.Sqrt(float64(a.Size())) / steps
 	batches := random.source("batches", w.Round)
 	var drawn []int32
@@ -214,11 +223,13 @@ func (e NoisedStats) ConfigureDPSGD(
 }
 
 const (
-	// maxNoiseDrift is the target limit on how far noise moves a parameter during one node's round,
-	// as a standard deviation.
+	// maxNoiseDrift is the desired limit on the change that noise causes in one parameter during a
+	// node's round, as a standard deviation. A node that would exceed it takes smaller gradient
+	// steps; see expectedBatchSize.
 	maxNoiseDrift = .05
-	// maxDamping is the largest factor by which a node's steps are shortened to meet maxNoiseDrift,
-	// so that the node still influences the model.
+	// maxDamping is the largest factor by which a node shrinks its gradient steps to limit the
+	// effect of noise (see maxNoiseDrift). Without this limit, a node with few rows would hardly
+	// influence the model.
 	maxDamping = 4
 )
 
@@ -239,8 +250,9 @@ func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	return min(max(sampled, walk/maxNoiseDrift), maxDamping*sampled)
 }
 
-// localNoise returns a function that adds the full noise, for a node that does not rely on other
-// nodes. It also returns the clip norm in grid steps.
+// localNoise is used when each node adds the full differential privacy noise by itself. It returns
+// a function that adds that noise to a sum of gradients. It also returns the clip norm, measured in
+// steps of the integer grid on which the noise is added.
 func localNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
 	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
 	grid := make([]int64, parameters)

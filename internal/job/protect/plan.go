@@ -27,7 +27,9 @@ import (
 // the maximum number of rounds that read the same row.
 func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 	if p.Updates == mechanism.Plain {
-		p.Updates = "" // omit the default, because older versions reject the key
+		// Omit the default value, because older versions of choir reject a job that contains
+		// privacy.updates.
+		p.Updates = ""
 	}
 	if p.Noise == mechanism.OwnNoise {
 		p.Noise = ""
@@ -40,7 +42,9 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 	if mechanism.Calibrates(p) {
 		p.Clipping = mechanism.CalibratedClipping
 	} else if p.Clipping == mechanism.PlainClipping {
-		p.Clipping = "" // omit the value, because older versions reject the key
+		// Store plain clipping as an empty string, because older versions of choir reject a job
+		// that contains privacy.clipping.
+		p.Clipping = ""
 	}
 	p.Delta, p.Clip = cmp.Or(p.Delta, 1e-5), cmp.Or(p.Clip, 1)
 	rate, steps := .05, 20
@@ -73,8 +77,9 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 	return planned, nil
 }
 
-// withMaxNoise fills in the unset noise levels of p, using the largest allowed gradient noise.
-// Statistics get a tenth of the budget at epsilon 1, and a thirtieth at epsilon 8.
+// withMaxNoise fills in the noise levels that p does not set. Gradients get the largest allowed
+// noise. The noise on column statistics is chosen so that they spend a tenth of the privacy budget
+// at epsilon 1, and a thirtieth at epsilon 8.
 func withMaxNoise(p fedavg.Privacy, rounds int) fedavg.Privacy {
 	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mechanism.MaxNoise)
 	p.StatisticsNoise = cmp.Or(p.StatisticsNoise,
@@ -93,15 +98,18 @@ func searchMin(low, high float64, enough func(float64) bool) float64 {
 		func(i int) bool { return enough(float64(from+i) / 1000) })) / 1000
 }
 
-// withinBudget reports whether the given number of rounds stays within epsilon. It leaves a small
-// margin for processors that round privacy costs differently.
+// withinBudget reports whether the given number of rounds stays within the job's epsilon. It leaves
+// a small margin, because another machine may compute a slightly higher privacy cost due to
+// floating-point rounding.
 func withinBudget(p fedavg.Privacy, rounds int) bool {
 	entry, round := dp.Prices(p)
 	return entry.Add(round.Times(int64(rounds))).Within(dp.Budget(p.Epsilon*(1-1e-6), p.Delta))
 }
 
-// CheckSchema returns an error unless every row can be assigned to a privacy unit and contains no
-// data from another unit. schema is nil if the examples are not table rows.
+// CheckSchema returns an error if the schema does not fit the job's privacy.user setting. If the
+// setting names a column, that column must identify the owner of every row. If a column holds a
+// history of a user's earlier rows, the job must protect all rows of that user together. schema is
+// nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {

@@ -13,14 +13,16 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Protection implements the steps of a job's privacy protection that run at submission and on the
-// coordinators. The steps that run on a node are implemented by the guard in package node.
+// Protection is a job's differential privacy mechanism, or the absence of one. Its methods run when
+// the job is submitted and on the coordinators. Nodes enforce the protection separately, in package
+// node/internal/training.
 type Protection interface {
 	// Check returns an error unless the settings have been completed by Plan and are compatible
 	// with the schema. schema may be nil.
 	Check(schema *schemas.Schema) error
-	// Costs returns the privacy budget that a node spends once per job, per round, and at most in
-	// total. All are nil for a job without differential privacy.
+	// Costs returns three amounts of privacy budget. A node spends entry once per job, and round in
+	// each training round. The job's limit on the total is budget. All three are nil for a job
+	// without differential privacy.
 	Costs() (entry, round, budget []int64)
 	// Statistics computes the federated statistics from the sum of a statistics round.
 	Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Statistics, error)
@@ -55,7 +57,9 @@ func (noPrivacy) Caveat(job string) string {
 
 func (p noPrivacy) plan(int) (fedavg.Privacy, error) {
 	if p.Protect == fedavg.ProtectNone {
-		p.Protect = "" // omit the default, because older versions reject the key
+		// Omit the default value, because older versions of choir reject a job that contains
+		// privacy.protect.
+		p.Protect = ""
 	}
 	return p.Privacy, nil
 }
@@ -83,9 +87,10 @@ func (p dpSGD) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Sta
 }
 
 // plausiblePositives returns the noised count of positive labels, which is the last scalar of the
-// sum. It clamps the count so that neither class is smaller than one standard deviation of the
-// noise. Otherwise noise could reduce a rare class to zero. The initial model would then never
-// predict that class, and the class has too few rows for training to correct this.
+// summed statistics. It clamps the count so that each class has at least as many rows as one
+// standard deviation of the noise. Without this, noise could reduce the count of a rare class to
+// zero. The initial model would then never predict that class, and the class has too few rows for
+// training to correct this.
 func (p dpSGD) plausiblePositives(schema *schemas.Schema, sum *fedavg.Sum) int64 {
 	norm := schemas.CollectBounded(schema, nil, nil).Shares.Norm
 	all := sum.Weight * mechanism.StatisticsGrid

@@ -9,14 +9,18 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// sharedEpochs is the average number of times that a job with shared noise samples each privacy
-// unit, unless the job sets sample_rate. It matches the defaults for unshared noise: 20 rounds of
-// 20 steps at a rate of 0.05.
+// sharedEpochs determines the default sample_rate of a job with shared noise. It is the average
+// number of times that each row or user is sampled during the job. The value matches the defaults
+// when each node adds the full noise: 20 rounds of 20 steps at a rate of 0.05.
 const sharedEpochs = 20
 
-// distributedNoise returns a function that adds a node's share of the noise, and the clip norm in
-// grid steps. The function leaves the sum as integer multiples of the grid step. Clamping a
-// coordinate never increases the distance between two sums, so it does not raise the sensitivity.
+// distributedNoise is used when the nodes of a masked job divide the noise among themselves. It
+// returns a function that adds this node's share of the noise to a sum of gradients. It also
+// returns the clip norm in steps of the quantisation grid.
+//
+// The function converts the sum to integer numbers of grid steps, and clamps each coordinate.
+// Clamping never increases one row's effect on the sum, so it does not weaken the privacy
+// guarantee.
 func distributedNoise(
 	p fedavg.Privacy, parameters int, source *dp.Source,
 ) (func([]float32), float64) {

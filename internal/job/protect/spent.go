@@ -2,12 +2,14 @@ package protect
 
 import "choir.example/privacy/dp"
 
-// Spent is the privacy budget that a set of rows has spent in one job, according to the audit log.
-// The coordinators send it to a node that has restored those rows.
+// Spent is the privacy budget that one job has spent on a node's rows, according to the audit log.
+// When a node restores those rows, for example on a new machine, the coordinators send it this
+// record.
 type Spent struct {
 	Rounds int64 `json:"rounds,omitempty"` // number of training rounds, for a job without a window
-	// Days and Entry are for a job with a window, and are indexed by day. Days counts the training
-	// rounds. Entry is 1 if the day has been charged for statistics.
+	// Days and Entry are used only for a job with a window. Both are indexed by the day on which
+	// rows reached the node. Days counts the training rounds that read that day's rows. Entry is 1
+	// if those rows have spent the job's one-time privacy cost for column statistics.
 	Days  dp.Counts `json:"days,omitzero"`
 	Entry dp.Counts `json:"entry,omitzero"`
 }

@@ -13,27 +13,32 @@ import (
 	"choir.example/model"
 )
 
-// Training holds the factors, other than the rows, that determine whether a private job can learn.
+// Training describes a private job in enough detail to estimate how many rows it needs to learn
+// despite the noise.
 type Training struct {
-	Privacy fedavg.Privacy  // as returned by Plan
+	Privacy fedavg.Privacy  // privacy settings, with the defaults filled in by Plan
 	Schema  *schemas.Schema // nil if the examples are not table rows
 	Network *model.Network
-	Rounds  int // number of rounds that read the same row
+	Rounds  int // maximum number of training rounds that read any one row
 	Nodes   int // number of nodes in a round
 
-	needsTexts bool // whether the model needs its hashed text columns even if it has other columns
+	// needsTexts is true if the model is assumed to depend on its text columns, even if the schema
+	// has other columns. The texts' embeddings then count towards the parameters that it must
+	// learn.
+	needsTexts bool
 }
 
 const (
-	// rowsPerNoise is the number of rows needed per unit of noise. It was measured on the BANKING77
-	// data set: with this many rows, a classifier on top of a pretrained encoder reaches an
-	// accuracy of one third.
+	// rowsPerNoise is the empirical factor that converts a job's total noise into the number of
+	// rows that it needs; see UnitsNeeded. It was measured on the BANKING77 data set. With the
+	// resulting number of rows, a classifier on top of a pretrained encoder reaches an accuracy of
+	// one third.
 	rowsPerNoise = .4
 	// DefaultUnits is the number of rows or users to assume when the true number is unknown.
 	DefaultUnits = 10_000
-	// minReportedUnits is the warning threshold: a job gets a warning if it needs at least this
-	// many rows or users. Jobs with text columns always get the warning, because small federations
-	// often have fewer texts than this.
+	// minReportedUnits determines when the user is warned about how much data a private job needs.
+	// The warning appears if the job needs at least this many rows or users. Jobs with text columns
+	// always get the warning, because small federations often have fewer than 1000 texts.
 	minReportedUnits = 1000
 )
 
@@ -54,15 +59,17 @@ func (t Training) UnitsNeeded() float64 {
 	if mechanism.SharesNoise(p) {
 		draws /= float64(mechanism.MasksOf(p).HideAmong)
 	}
-	// Compute the equivalent noise of a single step over all rows.
+	// Training takes many noised steps, each on a sample of the rows. Compute the noise multiplier
+	// of one step over all rows that would have the same signal-to-noise ratio.
 	noise := p.NoiseMultiplier / p.SampleRate / math.Sqrt(float64(t.Rounds)*float64(p.Steps))
 	return rowsPerNoise * noise * math.Sqrt(max(draws,
 		1)*t.essentialParams()*float64(max(s.Classes(), 1)))
 }
 
-// essentialParams returns the number of parameters that the model must learn to be useful.
-// Embeddings are not essential if the schema also has numeric or categorical columns. Otherwise
-// they count four times, because each row trains only a few of them.
+// essentialParams estimates the number of parameters that the model must learn to be useful.
+// Embeddings are normally excluded if the schema also has numeric or categorical columns, because
+// the model can learn from those instead. When embeddings are included, their size is multiplied by
+// four, because each row trains only a few of them.
 func (t Training) essentialParams() (n float64) {
 	_, plain := t.Schema.IDColumn()
 	for _, l := range t.Network.Layers() {

@@ -6,8 +6,8 @@ import (
 	"choir.example/internal/job/mechanism"
 )
 
-// TotalsDelta returns the delta at which to report total privacy spending, given the delta of a
-// privacy cap.
+// TotalsDelta returns the delta at which the total epsilon of several jobs is reported. ofCap is
+// the delta of the configured limit on privacy spending, as text. See mechanism.TotalsDelta.
 func TotalsDelta(ofCap string) float64 { return mechanism.TotalsDelta(ofCap) }
 
 // WeakGuaranteeWarning returns a warning if epsilon is above 10 or delta is above 1e-4. Otherwise

@@ -19,8 +19,8 @@ func Window(p fedavg.Privacy, day dp.Day) dp.Window {
 	return dp.Window{From: day + 1 - dp.Day(p.Window), To: day + 1}
 }
 
-// DayIndex returns the zero-based index of a time's day within a window, or -1 if the day is
-// outside the window.
+// DayIndex maps a time to the position of its day within a private job's window of recent days. The
+// first day of the window is 0. It returns -1 if the day is outside the window.
 type DayIndex func(time.Time) int
 
 // DayIndexOf returns the DayIndex of a window, or nil if the window covers all days.
@@ -36,16 +36,17 @@ func DayIndexOf(w dp.Window) DayIndex {
 	}
 }
 
-// NoisedCount adds noise to the number of privacy units in a round's window.
+// NoisedCount adds differential privacy noise to the number of rows or users that a round reads. It
+// is used in jobs with a window, where that number changes from day to day.
 func NoisedCount(p fedavg.Privacy, units int, round uint64, random RandSource) NoisedStats {
 	count := []int64{int64(units)}
 	random.source("count", round).AddGaussian(count, int64(math.Ceil(p.CountNoise)))
 	return NoisedStats{Units: max(count[0], minUnits(p))}
 }
 
-// minUnits returns the number of privacy units (rows or users) that a node needs for a step to
-// sample one unit on average. In a job with a window, a lower count is raised to this value, so
-// that a node also participates on days without rows.
+// minUnits returns the number of rows or users that a node needs for a training step to sample one
+// of them on average. In a job with a window, a node whose noised count is lower reports this
+// number instead. The node therefore also participates on days when it has no recent rows.
 func minUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
 
 // countNoise returns the noise level for the count of rows or users that a node sends in each

@@ -9,11 +9,13 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// MinOwners is the minimum number of distinct row owners that an aggregate must cover before it may
-// leave a node. In a table without an owner column, it is the minimum number of rows.
+// MinOwners protects individuals in query results. A node reports a count, sum or other aggregate
+// only if it covers rows of at least this many distinct customers (row owners). In a table without
+// an owner column, it is the minimum number of rows.
 const MinOwners = 10
 
-// Accumulator computes a query's vector from the rows of one table.
+// Accumulator computes a node's response to a query from the rows of one table. The response is a
+// vector of integers whose layout is defined by Plan.
 type Accumulator struct {
 	plan    *Plan
 	scalars []int64
@@ -21,23 +23,27 @@ type Accumulator struct {
 	parts   []partLayout
 	days    *dayReader // nil if the query does not use the time column
 
-	owners []int      // indexes of the owner columns in a row
-	seen   []ownerSet // indexed by aggregate, then by owner column
+	owners []int // indexes of the owner columns in a row
+	// seen holds the distinct customers that each aggregate covers, to enforce MinOwners. Each
+	// aggregate has one element per owner column.
+	seen []ownerSet
 }
 
 type partLayout struct {
 	axes   []grouper
-	places []int // position in a row of each aggregated column
+	places []int // for each column that is aggregated, the index of its value in a row
 }
 
-// grouper assigns a row to a group based on the value of one column; see axis.
+// grouper assigns a row to one of a query's groups, as in SQL's GROUP BY, based on the value of one
+// column.
 type grouper struct {
 	axis
 	place  int   // index of the column's value in a row
-	groups []int // the group for each value; nil when grouping by day
+	groups []int // maps a category or boolean value to its group; nil when grouping by day
 }
 
-// ownerSet counts the distinct owners of an aggregate's rows, up to MinOwners.
+// ownerSet counts the distinct customers whose rows contribute to one aggregate. It stops counting
+// at MinOwners, which is enough for the aggregate to be reported.
 type ownerSet struct {
 	ids [MinOwners - 1]float64
 	n   uint8
@@ -53,12 +59,13 @@ func (s *ownerSet) add(id float64) {
 	s.n++
 }
 
-// Check returns an error if the query cannot or must not run on a table. It trusts only the table's
-// own schema for the properties of the columns, not the schema that came with the query. The error
-// reveals nothing about the rows.
+// Check returns an error if the query cannot or must not run on a table. The query comes with its
+// own copy of the schema, which is untrusted. Check therefore uses the table's schema to decide
+// which columns may be read. The error reveals nothing about the rows.
 func (p *Plan) Check(table *schemas.Schema) error {
 	for _, name := range p.Columns() {
-		want, _ := column(p.Schema, name) // cannot fail: Plan has found the column
+		// cannot fail: the column was looked up when the query was planned
+		want, _ := column(p.Schema, name)
 		own, err := column(table, name)
 		if err != nil {
 			return err
@@ -120,8 +127,9 @@ func (p *Plan) NewAccumulator(table *schemas.Schema) (*Accumulator, error) {
 	return t, nil
 }
 
-// grouperOf returns the grouper for an axis. It matches the table's categories to those of the axis
-// by name, as training jobs do.
+// grouperOf returns the grouper that groups a table's rows by the column of a. The table may list
+// its categories in a different order than the query does, so categories are matched by name, as in
+// training jobs.
 func grouperOf(a axis, table *schemas.Schema) grouper {
 	s := grouper{axis: a}
 	s.place, _ = table.Place(a.column.Name)
@@ -129,7 +137,8 @@ func grouperOf(a axis, table *schemas.Schema) grouper {
 	case schemas.Boolean:
 		s.groups = []int{0, 1}
 	case schemas.Category:
-		own, _ := column(table, a.column.Name) // cannot fail: Check has found the column
+		// cannot fail: Plan.Check has verified that the table has this column
+		own, _ := column(table, a.column.Name)
 		alone := func(c *schemas.Column, grow bool) *schemas.Schema {
 			return &schemas.Schema{Label: table.Label, Grow: grow,
 				Columns: []schemas.Column{{Name: c.Name, Kind: c.Kind, Categories: c.Categories}}}
@@ -146,8 +155,9 @@ func grouperOf(a axis, table *schemas.Schema) grouper {
 	return s
 }
 
-// dayReader determines a row's day in the table's own time zone. A query cannot choose the zone,
-// because two queries in different zones could then isolate a few minutes of a day.
+// dayReader determines a row's day in the table's own time zone. A query is not allowed to choose
+// the zone. Otherwise, subtracting the results of two queries with slightly different zones could
+// isolate the rows of a few minutes.
 type dayReader struct {
 	place int
 	zone  *time.Location
@@ -174,7 +184,8 @@ func (d *dayReader) of(row schemas.Row) int {
 	return DayOf(t.In(d.zone))
 }
 
-// group returns the group of a row on the axis of s. day is the row's day.
+// group returns the index of the group to which s assigns a row. The day argument is the row's day
+// number, and is used only if s groups by day.
 func (t *Accumulator) group(s *grouper, row schemas.Row, day int) int {
 	if s.groups != nil {
 		if x := row[s.place]; !math.IsNaN(x) {
@@ -239,9 +250,9 @@ func (t *Accumulator) count(own []int64, aggregate int, row schemas.Row) {
 	}
 }
 
-// Scalars finishes the accumulation and returns the vector. Aggregates that cover too few row
-// owners are zeroed. Rows without an owner could all belong to one person, so they do not count
-// towards the minimum.
+// Scalars finishes the accumulation and returns the node's response vector. It sets an aggregate to
+// zero if it covers fewer than MinOwners customers. Rows with an empty owner column could all
+// belong to one person, so they do not count towards that minimum.
 func (t *Accumulator) Scalars() []int64 {
 	for _, p := range t.plan.parts {
 		for cell := range p.cells {
@@ -265,8 +276,9 @@ func (t *Accumulator) Scalars() []int64 {
 	return t.scalars
 }
 
-// suppressSmall reports whether an aggregate covers enough row owners to leave the node. If so, it
-// sets the aggregate's node count to 1. Otherwise it clears the aggregate's row count.
+// suppressSmall reports whether an aggregate covers at least MinOwners customers and may therefore
+// be sent. If so, it sets the aggregate's node count to 1, so that the sum over all nodes shows how
+// many contributed. Otherwise it clears the aggregate's row count.
 func (t *Accumulator) suppressSmall(own []int64, aggregate int) (stays bool) {
 	few := func(s ownerSet) bool { return s.n < MinOwners }
 	if own[offsetCount] < MinOwners ||

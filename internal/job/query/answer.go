@@ -8,14 +8,16 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Names of the two special groups. Other collects values that the query's schema does not list and
-// days outside the query's range. Missing collects missing values.
+// Names of two extra groups in the result of a query that groups rows by a column. Other collects
+// the rows whose category is not listed in the query's schema, or whose day is outside the query's
+// range. Missing collects the rows that have no value in the column.
 const (
 	Other   = "(other)"
 	Missing = "(missing)"
 )
 
-// Answer is the result of a query, as stored by the coordinators. It does not include the sketches.
+// Answer is the result of a query, as stored by the coordinators. It includes the estimated
+// quantiles, but not the histograms from which they were computed.
 type Answer struct {
 	Question string          `json:"question"`
 	Nodes    int             `json:"nodes"` // number of nodes that responded
@@ -23,15 +25,14 @@ type Answer struct {
 	Tables   []Table         `json:"tables"` // one table for each element of Question.Parts
 }
 
-// NonResponders groups the nodes that failed to respond by reason: it holds one reason and the
-// nodes to which it applies.
+// NonResponders lists nodes that did not respond to a query for the same reason.
 type NonResponders struct {
 	Nodes  []string `json:"nodes"`
 	Reason string   `json:"reason"`
 }
 
-// Table holds the result for one Part of a query. It contains the cells that at least one node
-// reported, in the schema's order.
+// Table is one table of a query's result, as requested by one element of Question.Parts. It has a
+// Cell for each group of rows that at least one node reported, in the schema's order.
 type Table struct {
 	By    []string `json:"by"`
 	Cells []Cell   `json:"cells"`
@@ -39,33 +40,34 @@ type Table struct {
 
 // Cell holds the aggregates of one group of rows.
 type Cell struct {
-	Group    []string        `json:"group"` // a value for each column of By
+	// the value of each column in Table.By that this cell's rows share
+	Group    []string        `json:"group"`
 	Rows     int64           `json:"rows"`
 	Nodes    int64           `json:"nodes"`
 	Measures []MeasureResult `json:"measures,omitempty"`
 }
 
-// MeasureResult holds the aggregates of one measure in one cell. If Values is 0, only Column is
-// set.
+// MeasureResult holds the count, sum, mean and quantiles of one column within one group of rows. If
+// Values is 0, only Column is set.
 type MeasureResult struct {
 	Column string      `json:"column"`
 	Values int64       `json:"values"` // number of values that are not missing
 	Nodes  int64       `json:"nodes"`
-	Sum    json.Number `json:"sum,omitempty"` // exact, with all digits
+	Sum    json.Number `json:"sum,omitempty"` // the exact sum, as a decimal number
 	Mean   *float64    `json:"mean,omitempty"`
 	// TooLarge is true if Sum and Mean are omitted because a value is 10^30 or more.
 	TooLarge  bool       `json:"too_large,omitempty"`
 	Quantiles []Quantile `json:"quantiles,omitempty"`
-	// Withheld lists the requested percentiles that are omitted because they would fall among the
-	// cell's most extreme values.
+	// Withheld lists the requested percentiles that are omitted for privacy. The group has so few
+	// rows that these percentiles would reveal its largest or smallest values.
 	Withheld []float64 `json:"withheld_percents,omitempty"`
 	// Coarse lists the requested percentiles that DropCoarse removed as too imprecise.
 	Coarse []float64 `json:"coarse_percents,omitempty"`
 }
 
-// minTailCount is the minimum number of a cell's values that must lie on each side of a reported
-// quantile. Without this limit, the p99 of a small cell would reveal its largest value. Every cell
-// has enough values for a median.
+// minTailCount is the minimum number of values that must lie on each side of a reported quantile.
+// Without this limit, the 99th percentile of a small group of rows would reveal its largest value.
+// Every reported group has at least MinOwners values, so its median is always allowed.
 const minTailCount = MinOwners / 2
 
 // Answer computes the query's result from the sum of the nodes' vectors. The caller fills in the
@@ -137,12 +139,14 @@ func (p *Plan) measureResult(m measure, own, sum []int64, sketch int) MeasureRes
 // MaxRefinements is the maximum number of times that a query is repeated with finer bins.
 const MaxRefinements = 8
 
-// Refined returns a copy of the query that requests finer histogram bins (see Zoom) around the
-// quantiles in the result a. It returns nil if all quantiles are within Tolerance, or if the new
-// query would exceed MaxBytes.
+// Refined returns a follow-up query that improves the precision of the quantiles in the result a.
+// The new query is a copy of q that requests finer histogram bins around those quantiles (see
+// Zoom). Refined returns nil if all quantiles are within Tolerance, or if the new query would
+// exceed MaxBytes.
 //
-// In a cell with few values, even an error of half a rank exceeds Tolerance. Such a quantile is
-// refined only once, which finds the exact value if that value has few decimal digits.
+// In a group with few values, a quantile exceeds Tolerance even if it is off by only half a
+// position in the sorted values. Such a quantile causes only one follow-up query. That query finds
+// the exact value if the value has few decimal digits.
 func (q *Question) Refined(a *Answer) *Question {
 	next, needed := *q, false
 	next.Zooms = nil
@@ -167,14 +171,15 @@ func (q *Question) Refined(a *Answer) *Question {
 	return &next
 }
 
-// ExceedsTolerance reports whether a quantile's rank error is larger than both Tolerance and half a
-// rank.
+// ExceedsTolerance reports whether an estimated quantile is too imprecise. That is the case if its
+// RankError exceeds Tolerance and it is also off by more than half a position in the sorted values.
 func (m MeasureResult) ExceedsTolerance(q Quantile) bool {
 	return q.RankError > Tolerance && q.RankError > .5/float64(m.Values)
 }
 
-// DropCoarse removes the quantiles whose rank error exceeds the tolerance, because their values can
-// be far from any real value. Refined needs these quantiles, so call Refined first.
+// DropCoarse removes imprecise quantiles from the result (see ExceedsTolerance), because they can
+// be far from any value in the data. Question.Refined needs these quantiles to build a follow-up
+// query, so call it first.
 func (a *Answer) DropCoarse() {
 	for _, t := range a.Tables {
 		for _, c := range t.Cells {

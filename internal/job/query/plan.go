@@ -13,41 +13,50 @@ import (
 // Limits on the size of a query. They ensure that all quantile histograms, including the refined
 // ones (see Zoom), fit on a node with the minimum memory setting.
 const (
-	maxBy         = 2
-	maxAggregates = 1 << 15 // number of cells, plus one for each Measure of each cell
-	maxQuantiles  = 1000    // total over all cells
-	// total over all quantile sketches; refinements (Zoom) may add as many again
+	maxBy = 2
+	// maxAggregates limits the total number of aggregates. Each group of rows (cell) in the result
+	// has one for its row count, and one for each column that the query summarises.
+	maxAggregates = 1 << 15
+	maxQuantiles  = 1000 // maximum number of quantiles in the whole result
+	// maxBins is the maximum total number of histogram bins for estimating quantiles. A follow-up
+	// query that requests finer bins (see Zoom) may use the same number in addition.
 	maxBins = 1 << 18
 )
 
 // ErrTooLarge is returned for a query with too many cells or quantiles.
 var ErrTooLarge = errors.New("the query is too large")
 
-// Plan is a validated query together with the layout of its vector. It is safe for concurrent use.
+// Plan is a validated query, together with the layout of the integer vector that each node sends in
+// response. It is safe for concurrent use.
 //
-// The vector starts with the cells of each result table (Part) in turn. A cell holds a node count
-// and a row count. Then, for each Measure, it holds a node count, a value count and optionally a
-// sum. The histograms for quantiles (sketches) follow the cells, and their refinements (Zoom) come
-// last.
+// The vector starts with the result tables (see Part), one after the other. Each table has one cell
+// per group of rows. A cell starts with a node count and a row count. For each summarised column
+// (see Measure), it then holds a node count, a value count and optionally a sum. The histograms for
+// estimating quantiles follow the last table. Any finer histograms that the query requests (see
+// Zoom) come last.
 type Plan struct {
 	Question
 	Schema *schemas.Schema
 
-	columns    map[string]bool
-	filters    []filter
-	parts      []part
-	aggregates int // number of cells, plus one for each Measure of each cell
+	columns map[string]bool
+	filters []filter
+	parts   []part
+	// total number of aggregates: one per result cell, plus one per Measure in each cell
+	aggregates int
 	sketches   []sketch
 	length     int
 }
 
 type filter struct {
 	column *schemas.Column
-	passes []bool // for each value of the column (each group of its axis), whether it passes
+	// passes is indexed by the column's values. An element is true if rows with that value match
+	// the filter.
+	passes []bool
 }
 
-// axis groups rows by one column. It has one group for each listed value or day, then one for all
-// other values, and one for missing values.
+// axis describes how a query groups rows by one column. There is one group for each category in the
+// schema, or for each day in the query's range. Two more groups follow: one for all other values,
+// and one for missing values.
 type axis struct {
 	column *schemas.Column
 	listed int
@@ -59,21 +68,23 @@ type part struct {
 	axes           []axis
 	measures       []measure
 	cells          int
-	at             int // offset of the part's first cell in the vector
-	width          int // length of one cell
-	firstAggregate int // index of the part's first cell among the plan's aggregates
-	sketch         int // index of the part's first sketch
-	sketches       int // number of sketches per cell
+	at             int // offset of this result table's first cell in the response vector
+	width          int // number of vector elements per cell of this result table
+	firstAggregate int // number of aggregates in all earlier result tables
+	sketch         int // index in Plan.sketches of this result table's first quantile sketch
+	sketches       int // number of quantile sketches per cell of this result table
 }
 
 type measure struct {
 	Measure
 	column *schemas.Column
-	at     int // offset within the cell
-	sketch int // index among the cell's sketches
+	at     int // offset of this column's counts and sum within a result cell
+	sketch int // index of this column's quantile sketch among those of one result cell
 }
 
-// Offsets within a cell, and within each of its measures.
+// Positions in a query's response vector, relative to the start of a result cell or of one
+// summarised column within it. Both start with a node count and a row count, and the remaining
+// values follow.
 const (
 	offsetNodes = iota
 	offsetCount
@@ -89,7 +100,8 @@ func Parse(question []byte, schema *schemas.Schema) (*Plan, error) {
 	return q.Plan(schema)
 }
 
-// Plan validates the query against a schema and computes the layout of its vector.
+// Plan validates the query against a schema, and computes the layout of the vector that each node
+// sends in response.
 func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	if schema == nil || len(q.Parts) == 0 {
 		return nil, errors.New("a query requires a schema and at least one aggregate")
@@ -128,7 +140,7 @@ func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	return p, p.addZooms(quantiles)
 }
 
-// Len returns the length of the vector.
+// Len returns the length of the vector that a node sends in response to the query.
 func (p *Plan) Len() int { return p.length }
 
 // read looks up a column, records that the query uses it, and validates it with the given check.
@@ -187,7 +199,8 @@ func (p *Plan) partOf(requested Part) (part, error) {
 			if p.Days == nil {
 				return out, errors.New("a query that groups by day requires a range of days")
 			}
-			// a longer range exceeds the size limit anyway
+			// Cap the number of days to avoid an overflow. A query with more days is rejected as
+			// too large anyway.
 			a.listed = min(p.Days.Last-p.Days.First+1, maxAggregates)
 		}
 		out.axes, out.cells = append(out.axes, a), out.cells*a.groups()
@@ -213,8 +226,8 @@ func (p *Plan) partOf(requested Part) (part, error) {
 	return out, nil
 }
 
-// addSketches divides the available bins among n sketches. All sketches of one measure have the
-// same bin edges.
+// addSketches adds n histograms for estimating quantiles to the response vector, and divides the
+// maxBins bins equally among them. All histograms of one Measure have the same bin edges.
 func (p *Plan) addSketches(n int) {
 	p.sketches = make([]sketch, n)
 	for _, part := range p.parts {
@@ -249,7 +262,8 @@ func (p *Plan) addZooms(maxN int) error {
 	return nil
 }
 
-// addHistogram appends a histogram to the vector.
+// addHistogram reserves space at the end of the response vector for a histogram with the given bin
+// edges.
 func (p *Plan) addHistogram(edges []float64) histogram {
 	h := histogram{edges, p.length}
 	p.length += h.bins()

@@ -8,18 +8,21 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A sketch summarises the values of one column in one cell, to estimate quantiles. It has one
-// histogram for the column's whole range, and one for each refined range (see Zoom). Every
-// histogram counts all values.
+// A sketch summarises the values of one column within one group of rows, to estimate quantiles. Its
+// first histogram covers the column's whole range. Each further histogram has finer bins in a range
+// that the query requested (see Zoom). Every histogram counts all values, including those outside
+// its range.
 type sketch []histogram
 
-// histogram alternates between two kinds of bins: one for values strictly between two edges, and
-// one for values equal to an edge. The outermost bins are unbounded, so no value is clamped. Edges
-// are short decimals, like most prices and counts, so frequently repeated values fall exactly on an
-// edge.
+// histogram counts values to estimate quantiles. It alternates between two kinds of bins: one for
+// values strictly between two edges, and one for values equal to an edge. The outermost bins are
+// unbounded, so no value is clamped.
+//
+// The edges are numbers with few decimal digits, as most prices and counts are. A frequently
+// repeated value is therefore likely to equal an edge, which makes a quantile at that value exact.
 type histogram struct {
 	edges []float64 // in ascending order
-	at    int       // offset of the first bin in the vector
+	at    int       // offset of the first bin in the query's response vector
 }
 
 func (h histogram) bins() int { return 2*len(h.edges) + 1 }
@@ -33,8 +36,8 @@ func (h histogram) bin(x float64) int {
 	return h.at + 2*i
 }
 
-// maxZoomBins is the maximum number of bins in a refined range (see Zoom). That many bins add four
-// or five digits of precision.
+// maxZoomBins is the maximum number of bins in a histogram that refines a quantile (see Zoom). One
+// such histogram improves the estimate by four or five decimal digits.
 const maxZoomBins = 1 << 16
 
 // edgesFor returns histogram edges for a column, using at most the given number of bins. The edges
@@ -144,27 +147,30 @@ func roundSignificant(x float64, digits int) float64 {
 	return max(min(x, math.MaxFloat64), -math.MaxFloat64)
 }
 
-// Tolerance is the maximum rank error of a quantile, as a fraction of all values.
+// Tolerance is the acceptable error of an estimated quantile, measured in rank rather than value.
+// For example, a reported median may lie anywhere between the 49th and the 51st percentile.
 const Tolerance = 0.01
 
-// Quantile is an estimated quantile of a cell: Percent percent of the cell's values are at most
-// Value.
+// Quantile is an estimated quantile of one column within one group of rows. For example, if Percent
+// is 90, then 90% of the values are at most Value.
 type Quantile struct {
 	Percent float64 `json:"percent"`
 	Value   float64 `json:"value"`
-	// RankError is a guaranteed bound on the difference between the rank of Value and Percent, as a
-	// fraction of all values.
+	// RankError is a guaranteed bound on the error of the estimate, as a fraction of all values. If
+	// Percent is 50 and RankError is 0.01, Value lies between the 49th and the 51st percentile.
 	RankError float64 `json:"rank_error"`
-	// Zoom is the range in which the next query needs finer bins, to improve this quantile or
-	// preserve its precision. It is nil if no finer bins are needed.
+	// Zoom is the range in which a follow-up query must request finer histogram bins for this
+	// quantile. The bins either improve the estimate or keep the precision that it already has.
+	// Zoom is nil if no finer bins are needed.
 	Zoom *Zoom `json:"zoom,omitempty"`
 }
 
-// quantile returns the best estimate of a quantile from the histograms of s. The number argument is
-// the index of the sketch, and count is how many values the sketch summarises.
+// quantile estimates a quantile from each histogram of s, and returns the most precise estimate.
+// The number argument is the index of s in Plan.sketches, and count is how many values s
+// summarises.
 func (s sketch) quantile(number int, sum []int64, count int64, percent float64) (best Quantile) {
 	best.RankError = math.Inf(1)
-	from, to := -math.MaxFloat64, math.MaxFloat64 // bounds on the true value
+	from, to := -math.MaxFloat64, math.MaxFloat64 // the true quantile lies between from and to
 	var used histogram
 	for _, h := range s {
 		value, missed, low, high := h.find(sum, percent*float64(count)/100)
@@ -176,8 +182,9 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	switch {
 	case best.RankError > Tolerance && from < to:
 		best.Zoom = &Zoom{float64(number), from, to}
-	// The estimate came from a refined histogram. Request that refinement again, so that the
-	// estimate is still a bin edge in the next query.
+	// The estimate is precise only because this query requested finer bins around it. Other
+	// quantiles may need another follow-up query, so request the finer bins again. Otherwise that
+	// query would lose this estimate.
 	case used.at != s[0].at:
 		best.Zoom = &Zoom{float64(number), used.edges[0], used.edges[len(used.edges)-1]}
 		if from < to {
@@ -189,8 +196,9 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	return best
 }
 
-// find returns the bin edge whose rank is closest to the given rank, and the difference between the
-// two ranks. The results from and to bound the true value at the given rank.
+// find locates the value at a given position (rank) in the sorted values. It returns the closest
+// bin edge, and the number of positions by which that edge misses the rank. The true value lies
+// between the results from and to.
 func (h histogram) find(sum []int64, rank float64) (edge, missed, from, to float64) {
 	bins, below, i := sum[h.at:h.at+h.bins()], 0.0, 0
 	for ; i < len(bins)-1 && below+float64(bins[i]) < rank; i++ {

@@ -7,8 +7,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Weight is the weight of every node's response. It is constant because weights appear in the audit
-// log, which must not show a node's number of rows.
+// Weight is the aggregation weight of every node's response to a query. In training, the weight is
+// a node's number of rows. A query uses a constant instead, because weights appear in the audit
+// log, which must not reveal that number.
 const Weight = fedavg.MaxWeight
 
 // Shape returns the shape of a node's response.

@@ -7,13 +7,14 @@ import (
 	"strings"
 )
 
-// A sum is a fixed-point decimal number, stored in limbs of nine digits with the least significant
-// limb first. Each value is added as the shortest decimal that parses to the same float, so 0.1 +
-// 0.2 is 0.3. Digits below 10^-27 are dropped. Values of maxSummand or more are not added; they are
-// counted in one extra element after the limbs.
+// Queries compute exact sums with fixed-point decimal numbers. A sum is a slice of integers (limbs)
+// of nine decimal digits each, with the least significant limb first. Each value is added as the
+// shortest decimal that parses to the same float, so 0.1 + 0.2 is 0.3. Digits below 10^-27 are
+// dropped. Values of maxSummand or more are not added; they are counted in one extra element after
+// the limbs.
 //
-// No limb overflows with fewer than 2^33 rows. After carry, every limb is within the bound of 2^43
-// that a round allows.
+// No limb overflows with fewer than 2^33 rows. After a call to carry, every limb is below 2^43,
+// which is the largest value that coordinators accept in an update.
 const (
 	limbDigits    = 9
 	limbBase      = 1e9
@@ -25,8 +26,9 @@ const (
 
 // addTo adds a finite value to a sum.
 func addTo(sum []int64, x float64) {
-	// Two different decimals of at most 15 digits never parse to the same float, so this fast path
-	// finds the shortest decimal.
+	// This is a fast path for values with at most six decimal places and 15 digits. It gives the
+	// same result as formatting x below, because two different decimals of at most 15 digits never
+	// parse to the same float.
 	if n := math.Round(x * 1e6); math.Abs(n) < 1e15 && n/1e6 == x {
 		sum[fractionLimbs] += int64(n) / 1e6
 		sum[fractionLimbs-1] += int64(n) % 1e6 * 1e3
@@ -42,7 +44,8 @@ func addTo(sum []int64, x float64) {
 		digits, place = digits/int64(math.Pow10(min(-place, 18))), 0
 	}
 	sign := int64(math.Copysign(1, x))
-	// 17 digits span up to three limbs
+	// A float64 has up to 17 significant digits, and each element of sum holds nine. The digits are
+	// therefore added to as many as three elements.
 	i, room := place/limbDigits, int64(math.Pow10(limbDigits-place%limbDigits))
 	sum[i] += sign * (digits % room) * (limbBase / room)
 	for digits /= room; digits > 0; digits /= limbBase {
@@ -68,8 +71,8 @@ func parseDecimal(text []byte) (digits int64, exponent int) {
 	return digits, exponent - count + 1
 }
 
-// carry propagates carries so that every limb except the highest is smaller than limbBase in
-// magnitude.
+// carry normalises a fixed-point sum by moving the overflow of each nine-digit element (limb) into
+// the next. Afterwards, every limb except the highest is smaller than limbBase in magnitude.
 func carry(sum []int64) {
 	for i := range limbs - 1 {
 		sum[i+1] += sum[i] / limbBase

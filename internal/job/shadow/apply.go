@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	version   = 1       // first byte of a quantised difference
+	version   = 1       // format version: the first byte of an encoded, quantised model difference
 	blockSize = 1 << 16 // number of integers that are entropy-coded together
 )
 
 var errTruncated = errors.New("the model difference is truncated, or has more values than " +
 	"the model")
 
-// Apply applies a chain of concatenated differences to a node's approximate copy of the model (the
-// shadow model), and returns the result. The file argument holds that model's file. It is modified
-// in place and returned, unless the chain contains a difference made by Edits. After an error, its
-// content is undefined.
+// Apply updates a node's copy of the model with the differences that it has downloaded, and returns
+// the updated model file. The chain argument holds one or more concatenated differences.
+//
+// Apply normally modifies file in place and returns it. If the chain contains a difference made by
+// Edits, it returns a new slice instead. After an error, the content of file is undefined.
 //
 // A chain that was made for a different model does not always cause an error, so check the digest
 // of the result.
@@ -46,10 +47,10 @@ func Apply(file, chain []byte) (_ []byte, err error) {
 	return file, nil
 }
 
-// applier reads and applies a chain of differences.
+// applier decodes a sequence of model differences and applies them to a model file.
 type applier struct {
 	rest  []byte
-	steps []int32 // buffer for one block
+	steps []int32 // reusable buffer for up to blockSize decoded integers
 }
 
 // apply applies the next difference to a file's tensors.
@@ -80,8 +81,8 @@ func (a *applier) apply(body []byte) error {
 	}
 }
 
-// readSpan reads a count from the chain, and removes and returns that many float32 values from the
-// front of body.
+// readSpan decodes a count n from the model difference. It then removes the first n float32 values
+// from *body, the unprocessed part of the model's tensors, and returns them as bytes.
 func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	if span, ok := a.readItems(body, 4); ok {
 		return span, nil
@@ -89,9 +90,9 @@ func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	return nil, errTruncated
 }
 
-// readItems reads a count from the chain of differences. It then removes that many items, each
-// width bytes long, from the front of *from and returns them. The from argument may point to the
-// unread part of the chain itself.
+// readItems decodes a count n from the model difference in a.rest. It then removes the first n
+// items of width bytes each from *from, and returns them. The from argument may point to a.rest
+// itself.
 func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) {
 	n, size := binary.Uvarint(a.rest)
 	if size <= 0 {
@@ -105,8 +106,8 @@ func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) 
 	return front, true
 }
 
-// add reads an integer from the chain for each value in span, and adds that multiple of step to the
-// value.
+// add updates the float32 parameters in span. For each parameter, it decodes an integer q from the
+// model difference and adds q × step.
 func (a *applier) add(span []byte, step float32) (err error) {
 	for len(span) > 0 {
 		n := min(blockSize, len(span)/4)
@@ -117,11 +118,14 @@ func (a *applier) add(span []byte, step float32) (err error) {
 		}
 		x := raw.Floats(span[:4*len(steps)])
 		for i, q := range steps {
-			// The explicit conversion prevents a fused multiply-add. Subtracting rather than adding
-			// preserves negative zero.
+			// This adds q × step, with the same result on every processor. The float32 conversion
+			// prevents the compiler from using a fused multiply-add. Subtracting the negated
+			// product keeps a parameter of -0 unchanged when q is 0.
 			x[i] -= float32(float32(-q) * step)
 		}
-		span = span[copy(span, raw.Bytes(x)):] // x is a copy only if the file is not aligned
+		// x normally shares its memory with span. If the file is not aligned in memory, x is a
+		// copy, and the new values have to be copied back.
+		span = span[copy(span, raw.Bytes(x)):]
 	}
 	return nil
 }

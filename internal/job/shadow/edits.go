@@ -9,12 +9,12 @@ import (
 	"choir.example/internal/job/family"
 )
 
-// versionEdits is the first byte of a difference that is a list of edits.
+// versionEdits is the first byte of a lossless model difference, as produced by Edits. It
+// distinguishes that format from a quantised difference.
 const versionEdits = 2
 
-// IsAppendOnly reports whether rounds only append to a job's model, as is the case for trees. Nodes
-// receive such a model exactly, through differences computed by Edits, so no approximate copy is
-// needed.
+// IsAppendOnly reports whether a job's model changes mainly by growing, as a tree ensemble does.
+// Nodes download lossless differences of such a model (see Edits), rather than quantised ones.
 func IsAppendOnly(a *fedavg.Algorithm) bool {
 	_, ok := family.Of(a.Network.Family()).(family.Growing)
 	return ok
@@ -50,17 +50,20 @@ func splitFile(file []byte) (parts [][]byte) {
 	return parts
 }
 
-// editor encodes a list of edits.
+// editor encodes the difference between two model files as a list of edits. Each edit replaces a
+// range of bytes.
 type editor struct {
 	out       []byte
 	unchanged int // number of bytes since the last edit
 }
 
-// minCopyRun is the shortest run of unchanged bytes that justifies the overhead of starting a new
-// edit.
+// minCopyRun is the number of unchanged bytes that ends an edit. A shorter gap between two changes
+// is included in the edit, because starting a new edit would take at least as many bytes.
 const minCopyRun = 4
 
-// compare writes the edits for one part of the file. It compares bytes at equal offsets only.
+// compare appends the edits that turn old into next, which are two versions of a model file's
+// header or of one tensor. It compares bytes at equal offsets only, so it does not detect data that
+// has moved.
 func (e *editor) compare(old, next []byte) {
 	n := min(len(old), len(next))
 	for at := 0; at < n; {

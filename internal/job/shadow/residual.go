@@ -10,16 +10,18 @@ import (
 	"choir.example/model"
 )
 
-// A level identifies a quantisation step. The step doubles every eight levels, and level 0 is a
-// step of 1.
+// Quantisation step sizes are numbered by an integer, the level. Level 0 is a step size of 1, and
+// the size doubles every eight levels.
 const (
 	minLevel = -100 * 8
 	maxLevel = 102 * 8
 	// maxMagnitude is the largest allowed magnitude of a parameter. Within this limit, the coarsest
-	// step rounds every residual to zero.
+	// quantisation step rounds every change to zero, so some step always fits the size limit of a
+	// difference.
 	maxMagnitude = 1 << 100
-	// rmsPerStep is the ratio of a residual's root mean square to the finest step that is used for
-	// it. A finer step would cost bytes without any benefit.
+	// rmsPerStep limits the precision of a model difference. The quantisation step is never smaller
+	// than the root mean square of the changes divided by this number. A finer step would cost
+	// bytes without any benefit.
 	rmsPerStep = 32
 )
 
@@ -31,8 +33,8 @@ func stepOf(level int) float32 { return float32(math.Ldexp(float64(8+level&7), l
 type residual struct {
 	shadow, exact []float32
 	spans         []span
-	rounded       int     // total number of quantised values in all spans
-	steps         []int32 // buffer for one block
+	rounded       int     // number of parameters that are quantised rather than copied exactly
+	steps         []int32 // reusable buffer for up to blockSize quantised values
 }
 
 // span is a range of parameters. Those in [from, to) are quantised, and those in [to, end) are
@@ -52,8 +54,9 @@ func newResidual(shadow, exact []byte, copied []model.Range) *residual {
 	return g
 }
 
-// difference quantises and encodes the residual, using approximately the finest step that fits the
-// size budget.
+// difference quantises and encodes the change from the nodes' copy of the model to the exact model.
+// It uses approximately the finest quantisation step whose encoding fits the size that Budget
+// allows.
 func (g *residual) difference() (_ []byte, ok bool) {
 	rms, ok := g.rms()
 	if !ok {
@@ -70,7 +73,9 @@ func (g *residual) difference() (_ []byte, ok bool) {
 		}
 		level = min(level+1, maxLevel)
 	}
-	level += sort.Search(maxLevel-level, func(i int) bool { // the sampled estimate was too low
+	// The size was estimated from a sample of the parameters, and the real encoding turned out to
+	// be too large. Search for a coarser step by encoding all parameters.
+	level += sort.Search(maxLevel-level, func(i int) bool {
 		_, size := g.encode(stepOf(level+i), budget)
 		return size <= budget
 	})
@@ -98,14 +103,14 @@ func (g *residual) rms() (_ float64, ok bool) {
 func (g *residual) round(steps []int32, at int, step float32) {
 	exact, shadow, inverse := g.exact[at:][:len(steps)], g.shadow[at:][:len(steps)], 1/float64(step)
 	for i := range steps {
-		// The quotient is at most rmsPerStep times the square root of the count, so it fits in an
-		// int32.
+		// The result fits in an int32. Because the step is never finer than rmsPerStep allows, the
+		// result is at most rmsPerStep times the square root of the number of parameters.
 		steps[i] = int32(math.RoundToEven(float64((float64(exact[i]) - float64(shadow[i])) * inverse)))
 	}
 }
 
-// estimate returns the approximate encoded size in bytes for a step, based on evenly spaced samples
-// of the residual.
+// estimate returns the approximate size in bytes of the model difference at the given quantisation
+// step. It encodes only evenly spaced samples of the parameters, and extrapolates.
 func (g *residual) estimate(step float32) int64 {
 	const run = 128
 	stride := max(run, g.rounded/(blockSize/run)+1)
@@ -122,7 +127,8 @@ func (g *residual) estimate(step float32) int64 {
 	return int64(len(entropy.Append(nil, sample))) * int64(g.rounded) / int64(max(len(sample), 1))
 }
 
-// encode returns the difference for a step, and the size in bytes of its quantised part.
+// encode returns the encoded model difference at the given quantisation step. It also returns the
+// number of bytes that the quantised values take, which excludes values that are copied exactly.
 func (g *residual) encode(step float32, budget int) (b []byte, size int) {
 	b = append(make([]byte, 0, budget+budget/8), version)
 	b = binary.LittleEndian.AppendUint32(b, math.Float32bits(step))

@@ -1,10 +1,10 @@
-// Package shadow compresses model downloads by sending nodes quantised differences. The server
-// keeps the exact model and an approximation of it, the shadow, which nodes train from. After each
-// round the server quantises the residual between the two, and both sides add this difference to
-// the shadow. The quantisation error stays in the residual, so later rounds correct it (error
-// feedback).
+// Package shadow compresses model downloads by sending nodes quantised differences. The
+// coordinators keep the exact model and an approximation of it, called the shadow. Nodes train from
+// the shadow. After each round, a coordinator quantises the exact model minus the shadow (the
+// residual). Coordinators and nodes both add this difference to their shadow. The quantisation
+// error stays in the residual, so later rounds correct it (error feedback).
 //
-//	difference, ok := shadow.Advance(file, exact, network) // on the server
+//	difference, ok := shadow.Advance(file, exact, network) // on a coordinator
 //	file, err := shadow.Apply(file, difference)            // on a node, with the same result
 //
 // A shadow is an ordinary model file. Both functions update its parameters in place, with identical
@@ -23,18 +23,21 @@ import (
 	"choir.example/model"
 )
 
-// MaxChain is the largest number of differences that a node applies to catch up.
+// MaxChain is the largest number of model differences that a node applies at once, to update its
+// model after missing some rounds.
 const MaxChain = 128
 
-// Budget returns the maximum size in bytes of the quantised part of a difference. It allows 1.75
-// bits per parameter, so that a download including its envelopes stays within 1/15 of the float32
-// size. A small model gets up to 8 bits per parameter, up to 4 KiB in total.
+// Budget returns the maximum size in bytes of the quantised values in a model difference. It allows
+// 1.75 bits per parameter, so that a download including protocol overhead is at most 1/15 of the
+// float32 model's size. A small model gets up to 8 bits per parameter, up to 4 KiB in total.
 func Budget(parameters int) int {
 	return max(int(int64(parameters)*7/32), min(parameters, 4<<10), 64)
 }
 
-// HasDiff reports whether a training round, numbered from 1, produces a quantised difference. After
-// a round that trains trees or counts, nodes receive the exact model instead.
+// HasDiff reports whether nodes download the result of a training round as a quantised difference.
+// Rounds are numbered from 1. The result is false if the job does not use the adaptive codec. It is
+// also false for a round that builds trees or a recommender's item counts, because nodes receive
+// those exactly.
 func HasDiff(a *fedavg.Algorithm, round uint64) bool {
 	return a.Adaptive && !a.Counts(round)
 }

@@ -2,18 +2,21 @@ package tally
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// Round is the timing breakdown of one attempt at a round, in milliseconds; see choirv1.RoundTime.
-// Copies of the state share Round values, so they must not be modified.
+// Round records how long one attempt at a round and each of its phases took, in milliseconds; see
+// choirv1.RoundTime. A Round must not be modified, because copies of the coordinators' state share
+// it.
 type Round struct {
 	Opened int64
-	// 0 while the attempt is open, or if its end was not measured
+	// Ended is the time at which the attempt ended, in Unix milliseconds. It is 0 while the attempt
+	// is open, or if the time was not recorded.
 	Ended     int64     `json:",omitempty"`
 	Before    uint64    `json:",omitempty"`
 	Steps     []Step    `json:",omitempty"`
 	Straggler Straggler `json:",omitzero"`
 }
 
-// Step is the duration of one step of a round. It mirrors choirv1.StepTime.
+// Step is the duration of one phase of a round, such as the key exchange or the upload of masked
+// updates. It mirrors choirv1.StepTime.
 type Step struct {
 	Step choirv1.Step `json:",omitempty"`
 	Ms   uint64
@@ -27,7 +30,8 @@ type Straggler struct {
 	Missed bool `json:",omitempty"`
 }
 
-// maxSteps limits the number of steps that one measurement can add to the state.
+// maxSteps is the maximum number of phase durations that are stored for one attempt. It keeps the
+// replicated state small.
 const maxSteps = 8
 
 // End returns the final timing of an attempt that has ended. It returns nil if r is nil, which

@@ -1,7 +1,10 @@
-// Package tally accumulates the time and network traffic of a job from the measurements in the
-// log's commands. It is part of the replicated state machine, so its functions are deterministic
-// and have no side effects. The totals are informational: no decision depends on them, so a
-// measurement is never rejected.
+// Package tally adds up the running time and network traffic of a job. Some commands in the
+// replicated log, such as those that open and close rounds, carry a timestamp and the coordinators'
+// traffic counters (a measurement).
+//
+// The package is part of the replicated state machine, so its functions are deterministic and have
+// no side effects. The totals are only displayed and no decision depends on them, so a measurement
+// is never rejected.
 package tally
 
 import (
@@ -13,14 +16,16 @@ import (
 // Job holds the time and traffic totals of a job. Its size grows only with the number of
 // coordinators. The zero value has no measurements.
 type Job struct {
-	Run   Usage `json:",omitzero"` // the current or most recent run
+	Run   Usage `json:",omitzero"` // time and traffic of the current or most recent run
 	Total Usage `json:",omitzero"`
 
 	At      int64 `json:",omitempty"` // time of the last measurement, in Unix milliseconds
-	Working bool  `json:",omitempty"` // the job was active at time At
-	Due     bool  `json:",omitempty"` // the next round starts a new run
+	Working bool  `json:",omitempty"` // true if the job was running at the last measurement
+	Due     bool  `json:",omitempty"` // true if the job's next round is the first of a new run
 
-	Counted map[string]Reading `json:",omitempty"` // the last reading of each coordinator
+	// Counted holds the traffic counters that have already been added to the totals, keyed by
+	// coordinator name.
+	Counted map[string]Reading `json:",omitempty"`
 }
 
 // Usage is the time and traffic of one or more runs. It mirrors choirv1.Usage.
@@ -30,22 +35,23 @@ type Usage struct {
 	LacksBytes, LacksStart bool   `json:",omitempty"`
 }
 
-// Reading holds the last values of a coordinator process's traffic counters that were added to the
-// totals. The counters only increase, so the next reading makes up for a lost one, and a repeated
-// reading adds nothing.
+// Reading holds one coordinator's traffic counters, as they were when they were last added to the
+// job's totals. The counters only increase while the coordinator's process runs. If a report of the
+// counters is lost, the next one therefore includes its bytes, and a duplicate report adds nothing.
 type Reading struct {
 	Process  uint64
-	Since    uint64 // index of the first log entry that mentioned the process
+	Since    uint64 // index of the first log entry with counters from this coordinator process
 	Up, Down uint64 `json:",omitempty"`
 }
 
-// Change describes how a command with a measurement affected its job.
+// Change describes how a command in the replicated log changed a job's state. Job.After uses it to
+// decide which time and traffic to count.
 type Change struct {
 	Index         uint64 // index of the command's log entry
 	Worked, Works bool   // whether the job was active before, and after, the command
-	InRound       bool   // a round was open before or after the command
-	HadRounds     bool   // the job had opened a round before the command
-	Woke          bool   // the command woke the idle job for a new run
+	InRound       bool   // true if the job had an open round just before or just after the command
+	HadRounds     bool   // true if the job had opened any round before the command
+	Woke          bool   // true if the command started a new run of an idle recurring job
 	IsVoter       func(coordinator string) bool
 }
 
@@ -69,8 +75,8 @@ func (j Job) After(m *choirv1.Measurement, c Change) (_ Job, worked uint64) {
 	return j, add.Ms
 }
 
-// newBytes returns the traffic in the readings that has not been counted yet, and marks it as
-// counted.
+// newBytes returns the traffic that the coordinators have counted since their previous readings. It
+// stores the new readings in j.Counted, so that no byte is counted twice.
 func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage) {
 	counted := map[string]Reading{}
 	maps.Copy(counted, j.Counted)
@@ -79,7 +85,9 @@ func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage)
 	for _, r := range readings {
 		last, known := counted[r.Coordinator]
 		restarted := known && r.Process != last.Process
-		// Ignore readings from non-voters, and readings that may predate the coordinator's restart.
+		// Ignore counters from a coordinator that is not a voting member of the cluster. Also
+		// ignore counters that may come from an earlier process of a restarted coordinator, because
+		// their bytes could be counted twice.
 		if !c.IsVoter(r.Coordinator) || restarted && r.Applied < last.Since {
 			continue
 		}
@@ -92,7 +100,9 @@ func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage)
 	}
 	j.Counted = counted
 	if len(counted) == 0 {
-		j.Counted = nil // match the value that a restored snapshot has
+		// Use nil rather than an empty map, so that the state is identical after it is restored
+		// from a snapshot.
+		j.Counted = nil
 	}
 	return add
 }
@@ -121,7 +131,8 @@ func elapsedMs(from, to int64) uint64 { return uint64(max(to-from, 0)) }
 func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 	var since Usage
 	if j.Working && !j.Due {
-		// A recall or a halt stops the job without a final measurement, so its traffic count is
+		// The job was running at the last measurement. If it is not running now, it was stopped
+		// without a final measurement, for example by a recall order. Its byte counts are then
 		// incomplete.
 		since.LacksBytes = !works
 		if works {

@@ -11,21 +11,22 @@ import (
 type Cost struct {
 	First, Down int64 // download size in a node's first round, and in later rounds
 	Up          int64
-	UpperBound  bool // updates are sparse, so Up may be a large overestimate
+	UpperBound  bool // true if updates omit their zeros, in which case Up may be far too high
 }
 
 // envelopeBytes is the approximate overhead of tasks, signatures, keys and receipts in each
 // direction.
 const envelopeBytes = 2000
 
-// Of estimates the traffic of a job's second round, or of its first round if it has only one.
+// Of estimates one node's traffic in a typical training round of a job. It uses the second round,
+// because the first can differ from the rest, unless the job has only one round.
 func Of(j jobspec.Job) Cost {
 	c := Cost{First: j.ModelBytes(), Down: j.ModelBytes(), Up: j.UpdateBytes(), UpperBound: j.Sparse}
 	if shadow.HasDiff(j.Algorithm, 2) {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
 	} else if shadow.IsAppendOnly(j.Algorithm) {
-		// Assume a model of 100 trees in which two change per round: one is added and one gets new
-		// splits.
+		// Nodes download only the trees that have changed. Assume that this is 2 trees out of 100
+		// per round: one is added, and one gets new splits.
 		c.Down /= 50
 	} else {
 		c.Down -= 4 * int64(j.Network.Frozen())

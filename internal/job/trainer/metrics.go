@@ -9,7 +9,8 @@ import (
 	"choir.example/internal/job/trainermetrics"
 )
 
-// metricsOf returns the custom metrics in a reply, or nil if the session does not report them.
+// metricsOf returns the custom metrics in a trainer's reply. It returns nil if the session is not
+// configured to collect them (see Session.Reports).
 func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetrics.Metric {
 	numbers, _ := r.Metrics.(map[string]any)
 	if !s.Reports {

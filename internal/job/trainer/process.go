@@ -22,8 +22,10 @@ type process struct {
 	log    string    // named pipe for the output of a trainer that is reached through a socket
 	output *outputTail
 
-	handshake    chan error // receives the result of the handshake; nil once it has been read
-	acceptsTexts bool       // as declared by the trainer in the handshake
+	// handshake receives the result of the initial exchange with the trainer. It is set to nil once
+	// that result has been received.
+	handshake    chan error
+	acceptsTexts bool // whether the trainer declared at start-up that it can read raw texts
 }
 
 // start starts the command, or connects to the socket.
@@ -64,11 +66,12 @@ func (c *process) stop() (end string) {
 	}
 	c.output.finish()
 	if c.cmd == nil {
-		_ = os.Remove(c.log) // on failure, it is removed later with the directory
+		// If this fails, Program.Close removes the named pipe later, along with its directory.
+		_ = os.Remove(c.log)
 		return ""
 	}
 	kill(c.cmd)
-	_ = c.cmd.Wait() // the exit status is in ProcessState
+	_ = c.cmd.Wait() // ignore the error: the exit status is read from ProcessState below
 	return c.cmd.ProcessState.String()
 }
 
@@ -76,7 +79,9 @@ func (c *process) stop() (end string) {
 type outputTail struct {
 	pipe *os.File
 	done chan struct{}
-	last []byte // owned by the reading goroutine until done is closed
+	// last holds the most recent output. Only the goroutine that reads the pipe may access it until
+	// done is closed.
+	last []byte
 }
 
 // Limits on the trainer output that is included in an error.
@@ -106,8 +111,8 @@ func (o *outputTail) finish() {
 	select {
 	case <-o.done:
 	case <-time.After(exitGracePeriod):
-		// This write unblocks the reader of a named pipe on systems where Close does not unblock
-		// it.
+		// The goroutine that reads the output may still be blocked. On some systems, closing a
+		// named pipe does not interrupt a read, so write a byte to wake the goroutine.
 		_, _ = o.pipe.WriteString("\n")
 	}
 	_ = o.pipe.Close()

@@ -38,7 +38,9 @@ func spawn(cmd *exec.Cmd) (conn net.Conn, output *os.File, err error) {
 }
 
 func socketPair() (a, b *os.File, err error) {
-	syscall.ForkLock.RLock() // prevent other child processes from inheriting the descriptors
+	// Hold the fork lock until the sockets are marked close-on-exec, so that a child process that
+	// starts concurrently does not inherit them.
+	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -60,7 +62,8 @@ func namedPipe(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR, 0)
 }
 
-// isDead reports whether an idle process has closed its connection or has sent unsolicited data.
+// isDead reports whether an idle trainer process can no longer be used. That is the case if it has
+// closed its connection, or has sent data without a request.
 func (c *process) isDead() bool {
 	raw, err := c.conn.(syscall.Conn).SyscallConn()
 	var peeked error

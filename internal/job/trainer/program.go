@@ -60,7 +60,8 @@ type Config struct {
 // IsSet reports whether a trainer is configured.
 func (c Config) IsSet() bool { return len(c.Command) > 0 || c.Socket != "" }
 
-// Check returns an error if the keys are inconsistent.
+// Check returns an error if the trainer settings are inconsistent, for example if they set both a
+// command and a socket.
 func (c Config) Check() error {
 	if len(c.Command) > 0 && c.Socket != "" || !c.IsSet() && (c.Dir+c.Files != "" ||
 		c.Settings != nil || c.ShareErrors) {
@@ -83,8 +84,9 @@ func (c Config) Check() error {
 
 // Program manages one trainer process. It is safe for concurrent use; requests are serialised.
 type Program struct {
-	// An experiment sets Nodes and Trained before the first request. Nodes lists its nodes in
-	// order. Trained is a callback that receives the metrics of each training request.
+	// Nodes and Trained are used only by experiments, which set them before the first request.
+	// Nodes lists the names of the simulated nodes in order. Trained is a callback that receives
+	// the trainer's metrics after each training request.
 	Nodes   []string
 	Trained func(Caller, []trainermetrics.Metric)
 	// If RejectState is set, a training request that returns personal tensors or other state fails
@@ -93,14 +95,16 @@ type Program struct {
 
 	cfg  Config
 	dir  string       // directory for exchanged files; created on first use
-	user atomic.Int64 // user id that the trainer reported; -1 until then
+	user atomic.Int64 // Unix user id of the trainer; -1 until the trainer reports it
 
-	accepted, dropped nameSet // names of the metrics that were accepted and dropped
+	// names of the trainer's custom metrics that were accepted, and that were dropped
+	accepted, dropped nameSet
 
-	busy    chan struct{} // lock that is held during a request; guards process
+	busy    chan struct{} // lock that is held during a request; protects the process field
 	process *process      // nil while no process is running
 
-	closing chan struct{} // closed by StopStarting
+	// closed by StopStarting, to abort requests that wait for the trainer to start
+	closing chan struct{}
 	end     sync.Once
 }
 
@@ -159,8 +163,8 @@ func (p *Program) User() (id int, known bool) {
 	return id, id >= 0
 }
 
-// StopStarting cancels waiting for the process to start. Any request that is waiting for the start
-// fails, as does any later request that would have to wait.
+// StopStarting aborts the requests that are waiting for the trainer process to start. Later
+// requests also fail, unless the process is already running.
 func (p *Program) StopStarting() { p.end.Do(func() { close(p.closing) }) }
 
 // Close terminates the process and removes all of its files.
@@ -227,7 +231,9 @@ func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) er
 		select {
 		case err = <-c.handshake:
 			c.handshake = nil
-		case <-ctx.Done(): // the process keeps starting, and a later request can use it
+		// The request was cancelled while the trainer was still starting. Leave the process
+		// running, so that a later request can use it.
+		case <-ctx.Done():
 			return &Error{Caller: who, Err: fmt.Errorf("%w: %w", ErrNotStarted, ctx.Err())}
 		case <-p.closing:
 			return &Error{Caller: who, Err: ErrNotStarted}

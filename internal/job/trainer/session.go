@@ -22,9 +22,11 @@ import (
 // Session gives a trainer access to one model through a shared file. It implements fedavg.Trainer.
 // Only Predict is safe for concurrent use.
 type Session struct {
-	X, Y     []float32    // rows to train on; nil if the trainer has its own data
-	Source   model.Source // if not nil, used instead of X and Y
-	Personal []byte       // the node's personal tensors, replaced by Train; initially nil
+	X, Y   []float32    // rows to train on; nil if the trainer has its own data
+	Source model.Source // if not nil, streams the training rows, and X and Y are ignored
+	// Personal holds the model's tensors that stay on this node and are never sent to the
+	// coordinators. It is nil at first, and Train replaces it.
+	Personal []byte
 
 	Settings json.RawMessage         // the job's trainer settings; may be nil
 	Reports  bool                    // whether to collect the trainer's custom metrics
@@ -96,7 +98,8 @@ func remove(f *os.File) { _, _ = f.Close(), os.Remove(f.Name()) }
 // Close removes the model's file.
 func (s *Session) Close() { remove(s.file) }
 
-// Job returns the name of the job under which the node stores its personal tensors.
+// Job returns the name of the session's job. The node uses this name to store the tensors that it
+// keeps to itself (see Session.Personal).
 func (s *Session) Job() string { return s.caller.Job }
 
 // request builds a request for the session's model with the given number of rows.
@@ -200,7 +203,8 @@ func (s *Session) examples(seed uint64) *stream {
 	return &stream{x: s.X, y: s.Y, rows: len(s.X) / width, seed: seed}
 }
 
-// Train implements fedavg.Trainer. Afterwards the session holds the trained model.
+// Train implements fedavg.Trainer. The trainer modifies the session's model file in place, so later
+// requests in this session use the trained model.
 func (s *Session) Train(
 	ctx context.Context, l fedavg.LocalConfig, take func(at int, params []float32),
 ) (steps, examples int, err error) {

@@ -13,23 +13,23 @@ import (
 
 // stream sends rows to a trainer on request. The rows are never written to disk.
 type stream struct {
-	x, y []float32 // y is nil for predictions
+	x, y []float32 // the rows' features and labels; y is nil when predicting
 	rows int
 	seed uint64
 
-	source model.Source // if not nil, used instead of x and y
+	source model.Source // if not nil, supplies the rows, and x and y are ignored
 	width  int          // number of values in each example of source
-	next   int          // next row of source in the current epoch; 0 before the first read
+	next   int          // index of the next row to read from source; 0 before the first read
 	labels []float32
 
-	epoch  uint64 // the epoch being read, through either the order slice or the source
+	epoch  uint64 // the epoch for which the rows are currently shuffled
 	order  []int
 	buffer []float32
 }
 
 // read builds the response to a trainer's request for rows: the rows' features, followed by their
-// labels. It may write the start of the response directly to the writer. It returns the rest, which
-// is valid until the next call.
+// labels. To save memory, it may write the beginning of a large response directly to the writer. It
+// returns the unwritten bytes, which are valid until the next call.
 func (s *stream) read(r rowRequest, to io.Writer) (net.Buffers, error) {
 	if s == nil || r.From < 0 || r.Count < 1 || r.From > s.rows-r.Count {
 		return nil, fmt.Errorf("the process requested %d rows starting at row %d, which is out of range",
@@ -59,8 +59,9 @@ func (s *stream) read(r rowRequest, to io.Writer) (net.Buffers, error) {
 // bodyHeader returns the JSON line that precedes a body with the given number of float32 values.
 func bodyHeader(values int64) []byte { return fmt.Appendf(nil, `{"bytes":%d}`+"\n", 4*values) }
 
-// readSource implements read for a source. It holds only one chunk of features in memory at a time.
-// If the trainer seeks backwards within an epoch, the source is read again from the start.
+// readSource is like read, for rows that are streamed from s.source rather than held in memory. It
+// buffers only one chunk of features at a time. If the trainer requests an earlier row of the same
+// epoch, the source is read again from the start.
 func (s *stream) readSource(r rowRequest, to io.Writer) (net.Buffers, error) {
 	if s.next == 0 || r.Epoch != s.epoch || r.From < s.next {
 		s.source.Begin(nil)

@@ -14,12 +14,13 @@ type textColumn struct {
 	Count int    `json:"count"`
 }
 
-// errNoTexts prevents a trainer from treating the bytes of a text as numeric features.
+// errNoTexts is returned if the rows contain raw texts and the trainer has not declared support for
+// them. Such a trainer would mistake the bytes of a text for numeric features.
 var errNoTexts = errors.New("the job's rows contain texts, but the process did not declare " +
 	"support for texts; upgrade the trainer's choir.py, or see docs/how-to/trainer.md")
 
-// SetSchema sets the schema view that describes the session's rows. Open initially uses the model's
-// schema. view may be nil.
+// SetSchema sets the schema of the session's rows, which determines where the trainer finds raw
+// texts among a row's features. The default is the model's schema. view may be nil.
 func (s *Session) SetSchema(view *schemas.Schema) {
 	s.texts = nil
 	if view == nil || view.Inputs() != textvalue.Inputs {

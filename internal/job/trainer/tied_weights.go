@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// digests returns the digest of each float32 tensor in the model file that has more than one value.
-// It returns an empty map if the model has no personal tensors.
+// digests returns the digests of the float32 tensors in the model file, keyed by tensor name, for
+// use by checkUntied. It skips tensors with a single value. If the model has no tensors that stay
+// on the node (personal tensors), there is nothing to check and the map is empty.
 func (s *Session) digests() (map[string]string, error) {
 	all := map[string]string{}
 	if len(s.model.External.Personal) == 0 {
@@ -36,8 +37,10 @@ func (s *Session) digests() (map[string]string, error) {
 	return all, nil
 }
 
-// checkUntied returns an error if training turned a shared tensor into a copy of a personal one. It
-// guards against trainers that do not declare their tied weights.
+// checkUntied returns an error if training made a tensor that is sent to the coordinators identical
+// to a personal tensor, which must stay on the node. This happens if the trainer ties the two
+// weights without declaring it. The before argument holds the tensors' digests from before
+// training.
 func (s *Session) checkUntied(before map[string]string) error {
 	after, err := s.digests()
 	personal, own := s.model.External.Personal, map[string]string{}

@@ -42,7 +42,8 @@ type request struct {
 	Settings     json.RawMessage `json:"settings,omitempty"`
 	NodeSettings map[string]any  `json:"node_settings,omitempty"`
 
-	Seed   uint32  `json:"seed,omitempty"` // 32 bits, a size that every library accepts
+	// limited to 32 bits, because some libraries reject larger seeds
+	Seed   uint32  `json:"seed,omitempty"`
 	Epochs int     `json:"epochs,omitempty"`
 	Batch  int     `json:"batch,omitempty"`
 	Rate   float64 `json:"learning_rate,omitempty"`
@@ -56,7 +57,9 @@ type request struct {
 
 // reply is a message from a trainer.
 type reply struct {
-	Read *rowRequest `json:"read"` // set if the trainer requests rows; the final reply comes later
+	// Read is set if the message is a request for rows. The trainer sends its actual reply after it
+	// has received the rows.
+	Read *rowRequest `json:"read"`
 
 	Error     string  `json:"error"`
 	Protocol  int     `json:"protocol"`
@@ -76,7 +79,7 @@ type reply struct {
 }
 
 type rowRequest struct {
-	Epoch uint64 `json:"epoch"` // 0 requests the rows in their stored order
+	Epoch uint64 `json:"epoch"` // selects the shuffled order of the rows; 0 means their stored order
 	From  int    `json:"from"`
 	Count int    `json:"count"`
 }

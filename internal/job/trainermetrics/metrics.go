@@ -28,14 +28,19 @@ const TrainingPrefix = "train."
 
 // Limits on the number of metrics.
 const (
-	MaxInReply  = 32
-	MaxInUpdate = 2 * MaxInReply // training plus evaluation metrics; also the number shown per round
+	MaxInReply = 32
+	// MaxInUpdate allows for one set of training metrics and one set of evaluation metrics. It is
+	// also the maximum number of metrics that are displayed for a round.
+	MaxInUpdate = 2 * MaxInReply
 	MaxInSum    = 4 * MaxInUpdate
 )
 
 const (
-	maxExamples  = 1 << 20 // maximum weight of one node's metric, in examples
-	maxMagnitude = 1e12    // exclusive bound on values, which keeps their millionths below 2^60
+	// maxExamples caps the number of examples by which one node's metric is weighted in the mean.
+	maxExamples = 1 << 20
+	// maxMagnitude is the exclusive limit on a metric's absolute value. Metrics are stored in
+	// millionths, and the limit keeps those integers below 2^60.
+	maxMagnitude = 1e12
 	digitBase    = 1 << 20 // base of Metric.Digits
 )
 
@@ -49,10 +54,10 @@ func ValidName(s string) bool { return namePattern.MatchString(s) }
 type Metric struct {
 	Name            string
 	Nodes, Examples int64
-	// Digits holds the weighted sum. Each reported value is converted to millionths and split into
+	// Digits holds the sum over nodes of the metric's value times the node's number of examples.
+	// That sum could overflow one int64, so each value is converted to millionths and split into
 	// three digits in base digitBase, lowest first. All three digits have the sign of the value.
-	// Each element is the sum over nodes of examples × digit, and stays within 2^56 for up to 2^16
-	// nodes.
+	// Each digit is weighted and summed separately, and stays within 2^56 for up to 2^16 nodes.
 	Digits [3]int64
 }
 
@@ -89,8 +94,9 @@ func (m Metric) Millionths() int64 {
 	return sum.Quo(sum, big.NewInt(m.Examples)).Int64()
 }
 
-// Accumulate returns sum + sign × list. It keeps at most MaxInSum metrics, choosing those whose
-// names sort first, so the result does not depend on the order of additions.
+// Accumulate adds the metrics in list to those in sum if sign is 1, or subtracts them if sign is
+// -1. It keeps at most MaxInSum metrics. It keeps those whose names sort first, so that the result
+// does not depend on the order of additions.
 func Accumulate(sum, list []Metric, sign int64) []Metric {
 	if len(list) == 0 {
 		return sum
@@ -114,7 +120,8 @@ func Accumulate(sum, list []Metric, sign int64) []Metric {
 	return sum[:min(len(sum), MaxInSum)]
 }
 
-// Check returns an error if the given number of nodes could not have reported the list.
+// Check validates a list of metrics that has been summed over the given number of nodes. It returns
+// an error if the names, counts or sums could not have come from valid reports.
 func Check(list []Metric, nodes int64) error {
 	if maxN := min(nodes*MaxInUpdate, MaxInSum); int64(len(list)) > maxN {
 		return fmt.Errorf("there are %d trainer metrics; expected at most %d", len(list), maxN)

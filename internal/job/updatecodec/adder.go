@@ -65,8 +65,9 @@ func (a plainAdder) NewSum() Sum    { return &plainSum{fedavg.NewSum(a.shape), a
 func (a plainAdder) SumBytes() int  { return 8 * (a.shape.Scalars + int(coordinates(a.shape))) }
 func (plainAdder) Group(string) int { return 0 }
 
-// Limit includes space for the header and for the histograms of evaluations. For a sparse vector it
-// assumes the worst case: as many runs as coordinates, and values for half of the coordinates.
+// Limit implements Adder. It includes space for the header and for the histograms of evaluations. A
+// sparse vector is encoded as alternating runs of zeros and non-zero values. Limit assumes the
+// worst case for such a vector, in which every second coordinate is zero.
 func (a plainAdder) Limit() int64 {
 	s, width := a.shape, int64(4)
 	if s.Sparse || s.Coded {
@@ -74,7 +75,9 @@ func (a plainAdder) Limit() int64 {
 	}
 	n := 60<<10 + int64(s.Scalars)*9 + int64(s.Evaluations)*(20<<10) + width*coordinates(s)
 	if s.Coded {
-		n += n / 4 // scalars take up to 10 bytes, and padding adds an eighth
+		// An entropy-coded payload can be larger: each scalar takes up to 10 bytes, and padding
+		// adds up to an eighth of the size.
+		n += n / 4
 	}
 	return n
 }

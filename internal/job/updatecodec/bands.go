@@ -5,15 +5,17 @@ import (
 	"choir.example/model"
 )
 
-// bandsPerLogit is the resolution of evaluation scores in a round with coarse histograms, where
-// adjacent bins are merged into bands. Probabilities within one band differ by less than 1.6
-// percentage points.
+// bandsPerLogit is the resolution of the histograms of predicted scores in a job that uses coarse
+// histograms. Such a job merges adjacent bins into wider ones, called bands, to make masked
+// evaluations smaller. Probabilities within one band differ by less than 1.6 percentage points.
 const bandsPerLogit = 16
 
-// bandEdges groups the bins of an evaluation histogram into bands. It returns the first bin of each
-// band, followed by the end of the last band. The j-th bin from the middle starts at the logit j /
-// (half - j), so bins near the middle are finer than necessary and are merged. The outer bins,
-// which matter for rare labels, stay separate.
+// bandEdges merges the bins of a histogram of predicted scores into wider bins, called bands. It
+// returns the index of the first bin of each band, followed by the end of the last band.
+//
+// The j-th bin from the middle starts at the logit j / (half - j), where half is half the number of
+// bins. Bins near the middle are therefore finer than necessary, and are merged. The outer bins
+// matter for rare labels, and stay separate.
 func bandEdges() (edges []int) {
 	const half = model.Bins / 2
 	band := func(j int) int { return bandsPerLogit * j / (half - j) }
@@ -26,8 +28,9 @@ func bandEdges() (edges []int) {
 	return edges
 }
 
-// banded returns the field for a histogram of evaluation i whose bins are merged into bands for
-// transmission (see bandEdges). When decoded, each band's total is assigned to its middle bin.
+// banded returns the section of a masked update that holds one score histogram of evaluation i. To
+// save space, adjacent bins are merged before they are sent (see bandEdges). When the sum is
+// decoded, each merged count is assigned to the middle one of its original bins.
 func banded(i int, of func(*model.Evaluation) []int64) field {
 	edges := bandEdges()
 	return field{name: "evaluation", length: len(edges) - 1, bounds: constantBounds(0,

@@ -10,20 +10,21 @@ import (
 	"choir.example/fedavg"
 )
 
-// updatePass holds the state of one pass over an update.
+// updatePass holds an update while its numbers are read from start to end for masking, together
+// with the random generator that is used to round them.
 type updatePass struct {
 	*fedavg.Update
-	rotated [][]float32 // see PendingUpdate
+	rotated [][]float32 // if not nil, the randomly rotated vectors to send instead of Update.Vectors
 	seed    uint64
 	random  *rand.ChaCha8 // created on first use
 }
 
 // dither returns the random generator for the stochastic rounding of the update.
 //
-// The random numbers must be secret. If a node's values are far smaller than the rounding unit,
-// most of them round to zero, and the random numbers determine which ones may not. A coordinator
-// that knew every node's random numbers could therefore find coordinates of the sum that come from
-// a single node.
+// The random numbers must be secret. If a node's values are far smaller than the rounding step,
+// most of them round to zero, and the random numbers determine the exceptions. A coordinator that
+// knew every node's random numbers could therefore find coordinates of the sum that come from a
+// single node.
 //
 // The random numbers must also be reproducible, so that equal updates give equal models. To meet
 // both requirements, they are derived from a hash of the update.

@@ -9,8 +9,8 @@ import (
 )
 
 // EvaluationForProtocol converts an evaluation to the form that coordinators with the given
-// protocol version accept. Before protocol version 4, coordinators reject the extra sums that
-// record squared errors more precisely.
+// protocol version accept. Protocol version 4 added values that record the sum of squared errors
+// more precisely. Older coordinators reject those values, so they receive the less precise form.
 func EvaluationForProtocol(version uint32, judge task.Task, e model.Evaluation) model.Evaluation {
 	fine, ok := judge.(interface{ Coarsen(*model.Evaluation) })
 	if ok && !protocol.FineSquaredErrors.In(version) {

@@ -12,26 +12,31 @@ import (
 	"choir.example/model/task"
 )
 
-// field is a sequence of an update's numbers that share the same bounds. Each field becomes one
-// section of the masked input. Its numbers are summed without weights.
+// field describes one section of a masked update: a sequence of numbers with the same bounds, such
+// as a vector or a histogram. Secure aggregation simply adds up these numbers, so a node must apply
+// any weighting before it masks them.
 type field struct {
 	name   string // used in error messages
 	length int
-	// bounds returns the range of the field's numbers for a node that announced the given weight.
-	// The range includes 0.
+	// bounds returns the range of the field's numbers for one node. The range always includes 0. It
+	// can depend on the aggregation weight that the node announced to its group.
 	bounds func(announced uint64) (minN, maxN int64)
 	// read copies an update's numbers, starting at offset, to dst. It must be called with
 	// increasing offsets.
 	read func(u *updatePass, offset int, dst []int64)
-	// write stores the summed numbers src, starting at offset, in a sum that was allocated empty.
+	// write is the inverse of read. It stores the unmasked totals in src at their place in s,
+	// starting at the given offset within the field. s must already be allocated.
 	write func(s *fedavg.Sum, offset int, src []int64)
 
-	ring int     // if not 0, values are sent modulo 2^ring and only their sum must fit
-	step float64 // quantisation step of a rounded vector, in the units of the sum
+	// ring is the bit width of a field whose numbers are sent modulo 2^ring, or 0 for other fields.
+	// One node's number may then be out of range, as long as the sum over all nodes fits.
+	ring int
+	step float64 // step to which a vector's values are rounded, in the units of fedavg.Sum
 }
 
-// fields lists all fields of an update. If the evaluates argument is false, it omits the
-// evaluations and the row-by-row comparison of models (the review), whose sums are then zero.
+// fields lists the sections of a masked update, in order. If evaluates is false, it omits the
+// sections for evaluations and for comparisons between models. Those values are then zero in the
+// unmasked sum.
 func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 	for i := range r.Shape.Vectors {
 		all = append(all, r.vectorField(i, unit)...)
@@ -73,11 +78,13 @@ func (r Round) vectorField(i int, unit uint64) (all []field) {
 	return all
 }
 
-// weightedField returns the field for a vector whose coordinates q are multiplied by the node's
-// weight. Weights are public, so an exact sum of weight·q over a few nodes could be decoded into
-// the individual values. To prevent this, the node rounds each product stochastically to a multiple
-// of unit, a power of two that no weight exceeds. It sends x = ⌊(weight·q + dither) / unit⌋, where
-// dither is a random number below unit.
+// weightedField returns the section of a masked update that holds vector i, with each coordinate q
+// multiplied by the node's weight.
+//
+// Weights are public, so an exact sum of weight·q over a few nodes could be decoded into the
+// individual values. To prevent this, the node rounds each product stochastically to a multiple of
+// unit, which is a power of two at least as large as every weight. It sends ⌊(weight·q + dither) /
+// unit⌋, where dither is a random number below unit.
 func (r Round) weightedField(i int, unit uint64) field {
 	shift, limit := bits.TrailingZeros64(unit), r.Limit
 	if r.Shape.ClipSquared > 0 {
@@ -87,7 +94,9 @@ func (r Round) weightedField(i int, unit uint64) field {
 	if r.Shape.Summed {
 		shift, limit, factor = 0, fedavg.MaxQ, func(int64) int64 { return 1 }
 	}
-	largest := func(w int64) int64 { // also stay within w × MaxQ, the limit that fedavg.Sum enforces
+	// largest returns the largest magnitude that a node with weight w can send after rounding.
+	// Rounding up must not take a value beyond w × MaxQ, because fedavg.Sum would reject it.
+	largest := func(w int64) int64 {
 		return min((w*limit+1<<shift-1)>>shift, w*fedavg.MaxQ>>shift)
 	}
 	return field{name: "vector", length: r.Shape.Vectors[i], step: float64(unit),
@@ -109,11 +118,14 @@ func (r Round) weightedField(i int, unit uint64) field {
 		}}
 }
 
-// lowBits is the width of the low part of a number that is split in two; see family.Span.
+// lowBits is the number of bits in the low part of a large count. A vector stores such a count in
+// two elements, a low and a high part; see family.Span.
 const lowBits = 16
 
-// tallyField returns the field for one family.Span of the vector that a family.Tally produces. If
-// the vector stores a number as a low and a high part, the parts are joined and sent as one number.
+// tallyField returns a section of a masked update for a round in which nodes send counts, such as
+// tree histograms, instead of parameter changes (see family.Tally). The section covers the numbers
+// in span p. If the vector stores each number as a low and a high part, the parts are joined and
+// sent as one number.
 func tallyField(p family.Span, bounds func(uint64) (minN, maxN int64)) field {
 	return field{name: "tally", length: p.Len, bounds: bounds,
 		read: func(u *updatePass, offset int, dst []int64) {
@@ -151,8 +163,8 @@ func (r Round) scalars(unit uint64) []field {
 	return []field{run(0, sums, -fedavg.MaxQ, fedavg.MaxQ), run(sums, r.Counts, 0, 1)}
 }
 
-// review returns the field for the scalars of an evaluation round. Their bounds do not depend on a
-// node's weight.
+// review returns the section of a masked update that holds the comparisons between models in an
+// evaluation round. The bounds of these numbers do not depend on a node's weight.
 func (r Round) review() field {
 	return field{name: "review", length: r.Shape.Scalars,
 		bounds: constantBounds(-review.MaxDigit, review.MaxDigit),
@@ -166,12 +178,14 @@ func (r Round) review() field {
 		write: func(s *fedavg.Sum, offset int, src []int64) { copy(s.Scalars[offset:], src) }}
 }
 
-// meanFields returns the field for the scalars of a training round. Each scalar consists of a high
-// and a low 23-bit digit, both multiplied by the weight. The two are sent as one number, which is
-// rounded as in weightedField.
+// meanFields returns the section of a masked training update that holds the n scalars to be
+// averaged over nodes. The update stores each scalar as a high and a low 23-bit part, both
+// multiplied by the node's weight. The parts are joined into one number, which is rounded to a
+// multiple of unit as in weightedField.
 func meanFields(n int, unit uint64) field {
 	shift := bits.TrailingZeros64(unit)
-	digit := bits.TrailingZeros64(fedavg.MaxQ) - shift // bits of the low digit after rounding
+	// number of bits that remain of a scalar's low part after rounding
+	digit := bits.TrailingZeros64(fedavg.MaxQ) - shift
 	return field{name: "scalars", length: n,
 		bounds: func(weight uint64) (minN, maxN int64) {
 			maxN = int64(weight) * (fedavg.MaxScalar + 1) << digit
@@ -203,8 +217,9 @@ func constantBounds(minN, maxN int64) func(uint64) (int64, int64) {
 	return func(uint64) (int64, int64) { return minN, maxN }
 }
 
-// evaluation returns the fields of evaluation i. The number of evaluated examples is private, so
-// the bounds assume the maximum number.
+// evaluation returns the sections of a masked update that hold evaluation i. A node does not reveal
+// how many examples it evaluated, so each section is wide enough for the maximum number of
+// examples.
 func (r Round) evaluation(i int) []field {
 	const name, examples = "evaluation", fedavg.MaxExamples
 	count := func(maxN int64, of func(*model.Evaluation) *int64) field {
@@ -243,7 +258,8 @@ func (r Round) evaluation(i int) []field {
 	return all
 }
 
-// boundedTask provides the bounds of an evaluation. Every task in package task implements it.
+// boundedTask is a prediction task that provides the range of every number in its evaluations.
+// Masking needs these ranges to choose bit widths. Every task in package task implements it.
 type boundedTask interface {
 	Bounds(outputs int, examples int64) (bins int, sums []family.Span)
 }
@@ -255,13 +271,13 @@ func (r Round) labelTask() task.Task {
 	return task.ForClasses(r.Shape.Classes)
 }
 
-// evaluationBounds returns the number of bins in an evaluation's histograms, and the bounds of its
-// task-specific sums.
+// evaluationBounds returns the number of bins in an evaluation's histograms. It also returns the
+// ranges of the values in Evaluation.Sums, whose meaning depends on the prediction task.
 func (r Round) evaluationBounds() (bins int, sums []family.Span) {
 	return r.labelTask().(boundedTask).Bounds(r.Outputs, fedavg.MaxExamples)
 }
 
-// extraSums returns the number of task-specific sums in an evaluation.
+// extraSums returns the length of Evaluation.Sums for the round's prediction task.
 func (r Round) extraSums() (n int) {
 	_, sums := r.evaluationBounds()
 	for _, p := range sums {

@@ -11,13 +11,15 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// frame converts the updates of one group to the modular integers that secure aggregation masks,
-// and converts their total back to a fedavg.Sum. The resulting sum depends only on the updates that
-// were added, not on which other members distributed secret shares.
+// frame defines the layout of the masked updates of one secure aggregation group. It converts each
+// update to the integers that are masked, and converts the unmasked total back to a fedavg.Sum.
+// Members that drop out after the key exchange affect the bit widths, but not the resulting sum.
 type frame struct {
 	round  Round
 	fields []field
-	layout secagg.Layout // one section per field, just wide enough for the sum of all sharers
+	// layout gives the length and bit width of each field. Each width is just large enough for the
+	// sum over all members that may send an update.
+	layout secagg.Layout
 }
 
 // chunkSize is how many numbers are converted at a time.
@@ -69,8 +71,9 @@ func (f *field) check(offset int, numbers []int64, minN, maxN int64) error {
 	return nil
 }
 
-// sum converts the total of the survivors' inputs to a fedavg.Sum. It rejects a total that valid
-// updates with the announced weights could not have produced.
+// sum converts a group's unmasked total to a fedavg.Sum. The weights argument lists the weights of
+// the nodes whose updates are in the total. sum returns an error if valid updates with those
+// weights could not have produced the total.
 func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	r := f.round
 	s := fedavg.NewSum(r.Shape)
@@ -102,8 +105,9 @@ func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	return s, nil
 }
 
-// checkEvaluations replaces all-zero lists with nil, as fedavg.Sum does. It then validates each
-// evaluation against the job's prediction task.
+// checkEvaluations validates each evaluation in an unmasked sum against the job's prediction task.
+// It first replaces histograms and lists that contain only zeros with nil, to match the sum of a
+// round without masking.
 func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 	zeros := func(v []int64) bool {
 		return !slices.ContainsFunc(v, func(n int64) bool { return n != 0 })
@@ -126,9 +130,9 @@ func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 	return nil
 }
 
-// checkClip rejects a summed vector whose norm is too large to be a sum of clipped updates. It
-// allows for rounding: each node changes each coordinate by less than one step, and the inverse
-// rotation changes it by less than 1.
+// checkClip returns an error if a summed vector's norm is too large for a sum of clipped updates.
+// The limit allows for two rounding errors in each coordinate. Each node adds less than one
+// quantisation step, and undoing the random rotation adds less than 1.
 func (f *frame) checkClip(s *fedavg.Sum) error {
 	clipSquared := f.round.Shape.ClipSquared
 	for i := 0; clipSquared > 0 && i < len(s.Vectors); i++ {
@@ -155,8 +159,9 @@ func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64
 	return int64(f.layout.Size())
 }
 
-// TypicalBytes estimates the size of a masked update in advance. It assumes 16 nodes with 4,096
-// examples each, and that vectors are rotated where possible.
+// TypicalBytes estimates the size of a masked update before its group is known. It assumes a group
+// of 16 nodes with 4,096 examples each. It also assumes that vectors are compressed if the round
+// allows it (see Rotates).
 func (r Round) TypicalBytes() int64 {
 	r.Steps = make([]int32, len(r.Shape.Vectors))
 	weight := uint64(min(4096, r.Shape.WeightCap))

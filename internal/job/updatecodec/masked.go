@@ -23,8 +23,9 @@ type Masked struct {
 	setInput, setSums int64
 }
 
-// maskedGroup holds the state of one group. It is the zero value for a group that has too few
-// sharers.
+// maskedGroup holds what a coordinator needs to sum and unmask the updates of one secure
+// aggregation group. It is the zero value if too few members distributed their secret shares for
+// the group to continue.
 type maskedGroup struct {
 	sharers secagg.Set
 	view    *secagg.View
@@ -35,8 +36,9 @@ type maskedGroup struct {
 // maxHeaderBytes is the maximum size of a payload's header.
 const maxHeaderBytes = 2 << 10
 
-// Masked returns the Adder for the round. The sharers argument lists, for each group of the roster,
-// the members that distributed their secret shares.
+// Masked returns the Adder that sums the round's masked updates. The roster argument lists the
+// attempt's secure aggregation groups. For each of those groups, sharers lists the members that
+// distributed their secret shares.
 func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, error) {
 	if len(sharers) != len(roster.Groups) {
 		return nil, fmt.Errorf("got lists of secret-sharing nodes for %d groups; expected %d groups",
@@ -147,13 +149,17 @@ func inputOf(total *secagg.Total) secagg.Input {
 // maskedSum is a sum of masked updates of one group.
 type maskedSum struct {
 	adder *Masked
-	group int // valid only if the sum is not empty
+	group int // index of the updates' group; valid only if the sum is not empty
 	sum   secagg.Sum
-	sets  []*secagg.Sum // sums of the separately masked evaluations, by fixed set; see setSum
+	// sets holds one sum of masked evaluations for each fixed set in the group. Use setSum to
+	// access it, because it grows on demand.
+	sets []*secagg.Sum
 }
 
 func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
-	p, err := s.adder.scan(r, size, s) // scan rejects an update from a different group
+	// scan returns an error if the update belongs to a different group than the updates that are
+	// already in s.
+	p, err := s.adder.scan(r, size, s)
 	if err == nil {
 		s.group = s.adder.Group(p.Node)
 	}

@@ -7,19 +7,21 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// With secure aggregation, a round's quantisation steps reflect the expected magnitude of its sums.
-// Each step is the root mean square of a vector's weighted sum, divided by the group's
-// sumNormFactor. The steps depend only on the sums of earlier rounds. All arithmetic in this file
-// gives the same results on every processor.
+// This file chooses the quantisation steps with which masked updates are compressed. A step must
+// match the magnitude of the round's sum, which is not known in advance, so it is estimated from
+// the sums of earlier rounds. The estimate is the root mean square of a vector's weighted sum,
+// divided by the group's sumNormFactor. All arithmetic in this file gives the same results on every
+// processor.
 
-// maxStepDecrease limits how much a quantisation step can shrink between two rounds that rotate
-// their vectors. It is small so that one round with small updates does not make the next round's
-// sum overflow.
+// maxStepDecrease limits how much the quantisation step of compressed masked updates can shrink
+// from one round to the next. A finer step covers a smaller range of values. Without this limit,
+// one round with unusually small updates could make the next round's sum overflow.
 const maxStepDecrease = intcodec.StepsPerOctave / 2
 
-// sumNormFactor estimates the ratio of the norm of a weighted sum to the norm of one update. The
-// ratio is Σw if the updates are identical, and √Σw² if they are independent. The function returns
-// the geometric mean, which is within a factor of 3 of both for any group size.
+// sumNormFactor estimates how many times larger the norm of a weighted sum is than the norm of one
+// update. With weights w, the factor is Σw if the updates are identical, and √Σw² if they are
+// independent. The function returns the geometric mean of these two extremes, which is within a
+// factor of 3 of both for any group size.
 func sumNormFactor(weights []uint64) float64 {
 	var sum, squares uint64
 	for _, w := range weights {
@@ -28,10 +30,12 @@ func sumNormFactor(weights []uint64) float64 {
 	return math.Sqrt(float64(sum) * math.Sqrt(float64(squares)))
 }
 
-// NextSteps returns the next round's quantisation steps. Call it once per group, with the group's
-// sum and the weights of its survivors. As the next argument, pass the result of the previous call,
-// or nil for the first group. The final result holds the largest step over all groups. NextSteps
-// returns nil if the round's vectors are never rotated.
+// NextSteps returns the quantisation steps for compressing the next round's masked updates, one
+// step per vector. It returns nil if the round's vectors are never compressed (see Rotates).
+//
+// Call it once per group, with the group's sum and the weights of the nodes in that sum. Pass nil
+// as next for the first group, and the previous result for each later group. For each vector, the
+// final result holds the largest step that any group needs.
 func (r Round) NextSteps(next []int32, sum *fedavg.Sum, weights []uint64) (all []int32) {
 	if !r.Rotates() {
 		return nil

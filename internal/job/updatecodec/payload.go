@@ -8,11 +8,11 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// versionMasked is the first number in a masked payload or sum. The unmasked encodings of package
-// fedavg start with other numbers.
+// versionMasked is the format version with which every masked payload or sum starts. The unmasked
+// formats in package fedavg use other numbers, so this number identifies masked data.
 const versionMasked = 7
 
-// appendMaskedHeader appends the header that precedes the input in a masked payload.
+// appendMaskedHeader appends the header of a masked payload, which precedes the masked values.
 // docs/internals/wire.md describes the format.
 func appendMaskedHeader(dst []byte, h fedavg.Header, weight int64) []byte {
 	w := canon.Writer{Buf: dst}

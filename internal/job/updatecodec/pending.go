@@ -9,14 +9,16 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// PendingUpdate is an update that a node holds until it learns its group and can mask the update.
+// PendingUpdate is an update that a node has computed but cannot mask yet, because the node has not
+// been assigned to a secure aggregation group.
 type PendingUpdate struct {
 	round   Round
 	update  *fedavg.Update
-	rotated [][]float32 // if not nil, replaces the update's vectors
+	rotated [][]float32 // if not nil, the randomly rotated vectors to send instead of update.Vectors
 	seed    uint64
-	// separateEvaluations is set if the evaluations are masked separately and cover at least one
-	// example; see Round.SeparateEvaluations.
+	// separateEvaluations holds the node's evaluations if they are masked separately from the rest
+	// of the update; see Round.SeparateEvaluations. It is nil otherwise, or if the node evaluated
+	// no examples.
 	separateEvaluations *PendingUpdate
 }
 
@@ -50,7 +52,8 @@ func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error)
 	return h, nil
 }
 
-// Weight returns the weight that the node announces with its keys.
+// Weight returns the aggregation weight that the node publishes during the key exchange of a masked
+// round.
 func (h *PendingUpdate) Weight() uint64 { return h.round.announcedWeight(h.update) }
 
 // Evaluated reports whether the update has evaluations, each of which covers at least one example.
@@ -68,8 +71,9 @@ func (h *PendingUpdate) Encode(
 	return h.EncodeIn(head, n, sharers, 0)
 }
 
-// EncodeIn is like Encode for a node whose fixed set is a subset of its group. The set argument
-// holds the members of that fixed set, or is 0 if the node has none.
+// EncodeIn is like Encode, but also appends the node's evaluations, which are masked so that they
+// can be summed only over the node's fixed set. The set argument identifies the members of that
+// fixed set within the node's group. It is 0 if the node has no fixed set.
 func (h *PendingUpdate) EncodeIn(
 	head fedavg.Header, n *secagg.Node, sharers, set secagg.Set,
 ) ([]byte, error) {
@@ -89,8 +93,9 @@ func (h *PendingUpdate) EncodeIn(
 	return append(payload, second...), nil
 }
 
-// input returns a secagg.Input that makes one pass over the update's numbers. It rejects any number
-// that could make the sum overflow.
+// input returns the callback through which secure aggregation reads the update's numbers. The
+// callback may be used for only one pass from start to end. It returns an error for any number that
+// could make the group's sum overflow.
 func (h *PendingUpdate) input(f *frame) secagg.Input {
 	u, weight := &updatePass{Update: h.update, rotated: h.rotated, seed: h.seed}, h.Weight()
 	return func(section, offset int, dst []int64) error {
@@ -102,9 +107,11 @@ func (h *PendingUpdate) input(f *frame) secagg.Input {
 }
 
 // Unmasked computes the sum of one group's updates without masking them. The result is
-// bit-identical to that of secure aggregation. The unit argument is the group's rounding unit
-// (secagg.Group.Unit), and evaluates is true if the sum includes evaluations; see also ForGroup. It
-// returns secagg.ErrWrapped if the modular sum wraps around.
+// bit-identical to that of secure aggregation.
+//
+// The weighted values are rounded to multiples of unit (see secagg.Group.Unit). If evaluates is
+// true, the sum includes evaluations. Call ForGroup first if some members of the group have dropped
+// out. Unmasked returns secagg.ErrWrapped if a sum of compressed vectors overflows.
 func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*fedavg.Sum, error) {
 	var weights []uint64
 	for _, h := range group {

@@ -8,9 +8,9 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// ExactRows returns the number of rows that an update's exact weight would reveal. In a round that
-// uses a family.Tally, the number is read from the vector, and is 0 if the vector does not contain
-// it.
+// ExactRows returns the exact number of rows from which an update was computed. This is normally
+// the update's weight. If nodes send counts such as tree histograms (see family.Tally), the number
+// is read from those counts instead, and is 0 if they do not contain it.
 func (r Round) ExactRows(u *fedavg.Update) int64 {
 	if r.Tally != nil {
 		return r.Tally.Examples(u.Vectors[0])
@@ -18,11 +18,13 @@ func (r Round) ExactRows(u *fedavg.Update) int64 {
 	return u.Weight
 }
 
-// SetPublicWeight replaces an update's exact weight with a public weight, which must be at least
-// ExactRows. It modifies u and returns the Round to use for encoding it.
+// SetPublicWeight hides a node's exact number of rows by replacing the update's weight with a
+// rounded one, public. That weight must be at least ExactRows. SetPublicWeight modifies u and
+// returns the Round to use for encoding it.
 //
-// The capped argument matters only in a round that uses a family.Tally. Pass true if the node
-// counted at most weight_cap rows; otherwise weight_cap is not a valid bound on its counts.
+// The capped argument matters only if nodes send counts such as tree histograms (see family.Tally).
+// Pass true if the node counted at most weight_cap rows. Otherwise weight_cap cannot be used as an
+// upper bound on its counts.
 func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Round {
 	if r.Tally != nil {
 		r.public = hiddenExamplesWeight
@@ -39,8 +41,9 @@ func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Roun
 	return r
 }
 
-// SetCoarseWeight is like SetPublicWeight but derives the public weight from the current number of
-// rows. Use it only for a node whose rows never change, as in an experiment.
+// SetCoarseWeight calls SetPublicWeight with the update's number of rows, rounded up by
+// weight.Coarse. Use it only for a node whose rows never change, as in an experiment. Other nodes
+// must use weight.Next, which hides small changes in the number of rows.
 func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 	if rows := r.ExactRows(u); rows > 0 {
 		return r.SetPublicWeight(u, weight.Coarse(rows), false)
@@ -48,10 +51,13 @@ func (r Round) SetCoarseWeight(u *fedavg.Update) Round {
 	return r
 }
 
-// announcedWeight returns the weight that a node publishes with its keys. In a round that uses a
-// family.Tally, every update has weight 1. The node then announces an upper bound on its number of
-// examples instead, from which the range of its values follows. The bound comes from
-// SetPublicWeight if that was called, and is otherwise a power of two.
+// announcedWeight returns the weight that a node publishes during the key exchange of a masked
+// round. This is normally the update's weight.
+//
+// If nodes send counts such as tree histograms (see family.Tally), every update has weight 1. The
+// node then publishes an upper bound on its number of examples instead, because the group needs it
+// to choose the bit width of the counts. The bound comes from SetPublicWeight if that was called,
+// and is otherwise a power of two.
 func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	if r.Tally == nil {
 		return uint64(u.Weight)
@@ -66,11 +72,12 @@ func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	return 1 << bits.Len64(uint64(examples-1))
 }
 
-// SumOf returns the weights in a group's sum from one node's point of view. The own argument is the
-// weight that this node announced.
+// SumOf collects the weights of a group's members, so that a node can compute how much of the
+// masked sum may come from its own update. The own argument is the weight that this node announced.
 //
-// The weights of its peers are limited to weightCap. In a round that uses a family.Tally, a peer
-// may announce far more than the cap although it has barely more examples than the cap.
+// The other members' weights are capped at weightCap, because they can overstate the number of
+// rows. When nodes send counts (see family.Tally), a node with slightly more rows than the cap may
+// announce the maximum weight to hide their number.
 func SumOf(g *secagg.Group, sharers secagg.Set, own uint64, weightCap int64) weight.Sum {
 	s, found := weight.Sum{Own: own, Honest: g.Threshold() - 1 - g.Colluders}, false
 	for _, w := range g.Weights(sharers) {

@@ -12,29 +12,35 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// With secure aggregation, the adaptive codec follows Bonawitz et al. 2019, "Federated Learning
-// with Autotuned Communication-Efficient Secure Aggregation". All nodes apply the same rotation to
-// their vectors, weight them, round them stochastically to a common step, and send them modulo a
-// small power of two. Only the sum has to fit in that ring. Unlike in the paper, a sum that wraps
-// around is detected and voids the round.
+// This file compresses masked updates in jobs that use the adaptive codec. It follows Bonawitz et
+// al. 2019, "Federated Learning with Autotuned Communication-Efficient Secure Aggregation". All
+// nodes apply the same random rotation to their vectors and multiply them by their weights. They
+// round the results stochastically to a common step, and send them modulo a small power of two. One
+// node's values may wrap around, as long as the sum does not. Unlike in the paper, a sum that wraps
+// around is detected, and the round then produces no model.
 
 const (
-	// headroomDeviations is the largest magnitude that a sum can have without wrapping around, in
-	// expected standard deviations of the sum. The largest of a million normal samples is about 5
-	// standard deviations, so updates may grow about fivefold from one round to the next. The cost
-	// is a quantisation error of a tenth of a standard deviation.
+	// headroomDeviations is the safety margin against overflow in a sum of compressed masked
+	// updates. A coordinate of the sum can reach this many times its expected standard deviation
+	// before it wraps around. The largest of a million normal samples is about 5 standard
+	// deviations, so updates may grow about fivefold from one round to the next. The margin costs a
+	// quantisation error of a tenth of a standard deviation.
 	headroomDeviations = 32
-	// minRotatedLength is the minimum length of a vector that is rotated. For shorter vectors, the
-	// messages of the secure aggregation protocol outweigh the saving.
+	// minRotatedLength is the minimum length at which a masked vector is compressed by rotation and
+	// coarse quantisation. Compressing a shorter vector would save little compared with the other
+	// messages of secure aggregation.
 	minRotatedLength = 4096
-	// maxStepRatio limits the rounding error in the worst case, in which only the members with the
-	// lowest weights survive. The quantisation step is at most this many times the ideal step for
-	// that case.
+	// maxStepRatio limits the rounding error of a compressed sum when nodes drop out. In the worst
+	// case, only the members with the lowest weights remain, so the sum is small relative to the
+	// quantisation step. The step is at most this many times the one that would be chosen for those
+	// members alone.
 	maxStepRatio = 8
 )
 
-// Rotates reports whether the round's vectors are rotated, provided that Steps is set. Vectors with
-// shared noise are never rotated, because they must not be rounded after the noise is added.
+// Rotates reports whether the round's masked vectors are compressed by a random rotation and coarse
+// quantisation. Compression also requires that Steps is set, which Rotates does not check. A job
+// with shared differential privacy noise never compresses them, because its vectors must not be
+// rounded after the noise is added.
 func (r Round) Rotates() bool {
 	return r.Adaptive && !r.Shape.Summed && len(r.Shape.Vectors) > 0 &&
 		r.Shape.Vectors[0] >= minRotatedLength
@@ -42,9 +48,11 @@ func (r Round) Rotates() bool {
 
 func (r Round) narrow() bool { return r.Rotates() && len(r.Steps) == len(r.Shape.Vectors) }
 
-// ForGroup returns a copy of the round for one group. weights are the weights of all its members,
-// and threshold is the minimum number of survivors. If ForGroup is not called, the group is assumed
-// to consist of exactly the nodes in the sum.
+// ForGroup returns a copy of the round for one secure aggregation group, whose weights determine
+// the quantisation step of compressed vectors. The weights argument covers all members, including
+// any that drop out later. The threshold argument is the minimum number of members that must
+// remain. If ForGroup is not called, the group is assumed to consist of exactly the nodes in the
+// sum.
 func (r Round) ForGroup(weights []uint64, threshold int) Round {
 	r.members, r.threshold = weights, threshold
 	return r
@@ -73,10 +81,12 @@ func (r Round) rotate(u *fedavg.Update) (all [][]float32) {
 	return all
 }
 
-// ring returns the quantisation step of rotated vector i, in the units of a fedavg.Sum, and the bit
-// width of its modular integers. Rounding errors grow with the square root of the group size, so
-// four times as many nodes need one more bit. More bits are added if the members with high weights
-// could drop out and leave a sum that is dominated by rounding errors.
+// ring chooses how vector i is quantised in a compressed masked update. It returns the quantisation
+// step, in the units of a fedavg.Sum, and the number of bits per coordinate.
+//
+// Rounding errors grow with the square root of the group size, so four times as many nodes need one
+// more bit. ring adds further bits if the members' weights are very unequal. Otherwise, rounding
+// errors would dominate the sum if the members with high weights dropped out.
 func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	half := headroomDeviations * intcodec.StepSize(r.Steps[i]) / r.Spacing
 	width = 8 + (bits.Len(uint(len(r.members)-1))+1)/2
@@ -85,12 +95,14 @@ func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	for step = math.Ldexp(half*sumNormFactor(r.members), 1-width); step > maxN; step /= 2 {
 		width++
 	}
-	// a finer step could reveal individual values; see weightedField
+	// The step must be at least unit, which no node's weight exceeds. With a finer step, a
+	// coordinator could use the public weights to recover individual values from the sum.
 	return max(step, float64(unit)), width
 }
 
-// rotatedField returns the field for a rotated vector. The vector is weighted and then rounded as
-// in weightedField, but with a coarser step.
+// rotatedField returns the section of a masked update that holds vector i in compressed form. The
+// vector has been randomly rotated. It is multiplied by the node's weight and rounded
+// stochastically, as in weightedField, but with a coarser step.
 func (r Round) rotatedField(i int, unit uint64) field {
 	step, width := r.ring(i, unit)
 	return field{name: "vector", length: r.Shape.Vectors[i], ring: width, step: step,
@@ -110,8 +122,9 @@ func (r Round) rotatedField(i int, unit uint64) field {
 		}}
 }
 
-// unrotate converts a rotated sum, measured in steps, back to a sum on the quantisation grid. It
-// works in place and clamps the result to ±maxN.
+// unrotate decodes a sum of compressed vectors in place. It undoes the random rotation that seed
+// defines, and multiplies each value by step to convert it back to the job's quantisation grid. It
+// clamps the results to ±maxN.
 func unrotate(sum []int64, seed uint64, step, maxN float64) {
 	v := make([]float32, len(sum))
 	for k, x := range sum {

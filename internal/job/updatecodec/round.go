@@ -17,17 +17,21 @@ type Round struct {
 	Masks mechanism.Masks
 	// Limit is the largest magnitude of a vector's coordinate.
 	Limit int64
-	// Tally provides tighter bounds for the vector in a round that uses a family.Tally. It may be
-	// nil.
+	// Tally provides the ranges of the vector's values if nodes send counts, such as tree
+	// histograms, instead of parameter changes. These ranges are tighter than Limit, which makes
+	// masked updates smaller. Tally is nil in other rounds.
 	Tally family.Bounded
-	// WeightCap is the largest number of examples that a node may reveal through its announced
-	// weight in a round that uses a family.Tally.
+	// WeightCap is the job's weight_cap setting. It is used when nodes send counts (see Tally) and
+	// publish an upper bound on their number of examples. A node with more examples than WeightCap
+	// hides that number instead.
 	WeightCap int64
-	// Means is true if the scalars are to be averaged, as in training rounds. Each scalar is then
-	// stored as a high and a low digit, both multiplied by the update's weight.
+	// Means is true if the update's scalars are averaged over the nodes, as in training rounds.
+	// Each scalar is then split into a high and a low part, and both parts are multiplied by the
+	// update's weight.
 	Means bool
-	// Counts is the number of scalars, at the end of the list, that are counts of examples. None of
-	// them can exceed the update's weight.
+	// Counts is the number of scalars at the end of an update that are counts of examples, such as
+	// histogram bins. Such a count cannot exceed the update's weight, so it needs fewer bits than
+	// other scalars.
 	Counts int
 	// Outputs is the number of outputs of the evaluated model.
 	Outputs int
@@ -35,22 +39,26 @@ type Round struct {
 	// update, and are summed only over the node's fixed set.
 	SeparateEvaluations bool
 
-	// Adaptive is true if the job uses the adaptive codec and this round may use it too. The codec
-	// can overflow and void the round, which is not safe for every round; see isDeterministic and
-	// Rotates.
+	// Adaptive is true if the job uses the adaptive codec, which compresses updates, and this round
+	// is allowed to use it. A compressed sum can overflow, and the round must then be repeated.
+	// Some rounds cannot be repeated without a loss of privacy; see isDeterministic. Rotates checks
+	// further conditions.
 	Adaptive bool
-	// Steps holds the round's quantisation step for each vector, validated by intcodec.CheckStep.
-	// Without steps, vectors are not rotated or coarsely quantised.
+	// Steps holds the quantisation step for compressing each vector, as an exponent that
+	// intcodec.CheckStep has validated. If Steps is empty, the vectors are sent uncompressed.
 	Steps []int32
 	// Spacing is the distance between adjacent points of the vectors' quantisation grid.
 	Spacing float64
-	// Number is the round number, which seeds the rotation.
+	// Number is the round number. It seeds the random rotation that all nodes apply to their
+	// vectors before compressing them.
 	Number uint64
 
-	banded    bool     // whether evaluation histograms are sent in bands; see bandEdges
-	members   []uint64 // see ForGroup
+	banded    bool     // whether adjacent bins of evaluation histograms are merged; see bandEdges
+	members   []uint64 // weights of all members of the group; set by ForGroup
 	threshold int
-	public    uint64 // public weight in a family.Tally round; see SetPublicWeight
+	// public is the upper bound on its number of examples that a node publishes when it sends
+	// counts (see Tally). SetPublicWeight sets it.
+	public uint64
 }
 
 // Training returns the Round for a training round of an algorithm, without evaluations.
@@ -66,9 +74,10 @@ func Training(a *fedavg.Algorithm, number uint64) Round {
 	return r
 }
 
-// isDeterministic reports whether a node's update may be fully determined by the model and its
-// rows. Such rounds must not risk an overflow. An overflow voids the round, and the same updates
-// would then be part of a second sum.
+// isDeterministic reports whether a node's update may be fully determined by the model and the
+// node's rows. Masked updates of this kind must not be compressed, because a compressed sum can
+// overflow and force a retry. The retry would put identical updates into a second sum, and
+// subtracting the two sums could reveal one node's update.
 func isDeterministic(a *fedavg.Algorithm) bool {
 	_, once := a.Strategy.(fedavg.FedSGD)
 	return once || a.Local.Optimiser.Kind == "gd"
@@ -87,11 +96,14 @@ func Cipher(m mechanism.Masks) secagg.Cipher {
 	return secagg.AES
 }
 
-// hiddenExamplesWeight is the weight that a node announces to hide its number of examples in a
-// round that uses a family.Tally.
+// hiddenExamplesWeight is the weight that a node announces when it does not reveal any bound on its
+// number of examples. It is used only if nodes send counts such as tree histograms (see
+// family.Tally).
 const hiddenExamplesWeight = fedavg.MaxWeight
 
-// weight converts an announced weight to the weight of the update.
+// weight returns the aggregation weight of an update, given the weight that its node announced
+// during the key exchange. The two are equal unless nodes send counts (see Round.Tally), which are
+// added with weight 1.
 func (r Round) weight(announced uint64) int64 {
 	if r.Tally != nil {
 		return 1
@@ -111,9 +123,10 @@ func (r Round) CheckWeight(announced uint64) error {
 	return nil
 }
 
-// checkGroup validates a group's rounding unit and weights. The unit must be a power of two, so
-// that the encoding is exact. No weight may exceed it, so that rounding hides that each node's
-// values are multiples of its weight.
+// checkGroup validates the weights of a group's members, and the unit to whose multiples they round
+// their weighted values. The unit must be a power of two, so that the encoding is exact. It must
+// also be at least as large as every weight. Otherwise a node's values would still be recognisable
+// as multiples of its public weight, which could reveal them in the sum.
 func (r Round) checkGroup(unit uint64, weights []uint64) error {
 	if bits.OnesCount64(unit) != 1 || unit > fedavg.MaxWeight {
 		return fmt.Errorf("the rounding unit is %d; expected a power of two up to %d",

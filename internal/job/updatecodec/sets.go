@@ -12,12 +12,13 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A node's update may be summed with the updates of any other survivors, but its evaluation may be
-// summed only within its fixed set. In a round with SeparateEvaluations, evaluations are therefore
-// masked separately, as a "second input" at the end of the payload. A node without evaluations
-// omits this input.
+// A node's training update may be summed with those of any other members of its group. Its
+// evaluations may be summed only over its fixed set, because comparing sums over different nodes
+// could reveal them. In a round with SeparateEvaluations, the evaluations are therefore masked
+// separately and appended to the payload. The code calls this part the "second input". A node
+// without evaluations omits it.
 
-// evaluations returns the frame for the separately masked evaluations of a set of n nodes.
+// evaluations returns the layout of the separately masked evaluations for a fixed set of n nodes.
 func (r Round) evaluations(n int) (*frame, error) {
 	shape := fedavg.Shape{WeightCap: 1, Evaluations: r.Shape.Evaluations, Task: r.Shape.Task,
 		Classes: r.Shape.Classes}
@@ -29,8 +30,8 @@ func ones(n int) []uint64 { return slices.Repeat([]uint64{1}, n) }
 // HasSecondInput reports whether the update has separately masked evaluations.
 func (h *PendingUpdate) HasSecondInput() bool { return h.separateEvaluations != nil }
 
-// maskInSet returns the evaluations masked within the node's fixed set, or nil if there are no
-// evaluations or no set.
+// maskInSet masks the node's evaluations so that the masks cancel only in the sum over its fixed
+// set. It returns nil if the node has no evaluations or no fixed set.
 func (h *PendingUpdate) maskInSet(n *secagg.Node, set secagg.Set) ([]byte, error) {
 	if h.separateEvaluations == nil || set == 0 {
 		return nil, nil
@@ -42,7 +43,8 @@ func (h *PendingUpdate) maskInSet(n *secagg.Node, set secagg.Set) ([]byte, error
 	return n.MaskInSet(nil, set, f.layout, h.separateEvaluations.input(f))
 }
 
-// AddSet adds the evaluations of a complete fixed set to a sum, without masking them.
+// AddSet adds the evaluations of all members of a fixed set to a sum. It gives the same result as
+// secure aggregation, but without masking. It returns an error if a member has no evaluations.
 func (r Round) AddSet(to *fedavg.Sum, set ...*PendingUpdate) error {
 	var inputs []*PendingUpdate
 	for _, h := range set {
@@ -70,7 +72,8 @@ func addEvaluations(to, set *fedavg.Sum) {
 	}
 }
 
-// maskedSet is a fixed set within a group.
+// maskedSet holds what a coordinator needs to sum and unmask the evaluations of one fixed set of
+// nodes.
 type maskedSet struct {
 	members secagg.Set
 	view    *secagg.View
@@ -104,8 +107,8 @@ func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	return nil
 }
 
-// scanSecond reads a member's separately masked evaluations. If the into argument is not nil,
-// scanSecond adds them to it.
+// scanSecond reads the separately masked evaluations at the end of a member's payload. If into is
+// not nil, the evaluations are added to its sum for the member's fixed set.
 func (g *maskedGroup) scanSecond(member int, r io.Reader, into *maskedSum) error {
 	for i, set := range g.sets {
 		if set.members.Has(member) {
@@ -116,7 +119,8 @@ func (g *maskedGroup) scanSecond(member int, r io.Reader, into *maskedSum) error
 		"fixed set")
 }
 
-// setSum returns the sum of the masked evaluations of set i. It returns nil if s is nil.
+// setSum returns the sum of the masked evaluations of the group's i-th fixed set, and allocates it
+// if necessary. It returns nil if s is nil.
 func (s *maskedSum) setSum(i int) *secagg.Sum {
 	if s == nil {
 		return nil
@@ -127,7 +131,8 @@ func (s *maskedSum) setSum(i int) *secagg.Sum {
 	return s.sets[i]
 }
 
-// writeSets writes the index and the sum of each set whose sum is not empty.
+// writeSets encodes the sums of the masked evaluations. For each fixed set that has contributed
+// any, it writes the set's index followed by its sum.
 func (s *maskedSum) writeSets(w io.Writer) (size int64, err error) {
 	var b []byte
 	for i, sum := range s.sets {
@@ -164,9 +169,9 @@ type SetSum struct {
 	*fedavg.Sum
 }
 
-// Evaluations returns the summed evaluations of each complete fixed set. A set is complete if s
-// contains the evaluations of all its members. No secret shares are needed. Sets whose masks do not
-// cancel are skipped.
+// Evaluations returns the summed evaluations of each fixed set in a group. It includes a set only
+// if s contains the evaluations of all its members. Their masks then cancel, so no secret shares
+// are needed for unmasking. A set whose sum turns out to be invalid is skipped.
 func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []SetSum) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.group != group {
@@ -185,7 +190,7 @@ func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []Set
 	return whole
 }
 
-// Withheld returns the nodes that belong to one of a group's fixed sets but have no evaluation in
+// Withheld returns the members of a group's fixed sets whose evaluations are missing from the sum
 // s.
 func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	masked, ok := s.(*maskedSum)
@@ -198,8 +203,9 @@ func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	return members
 }
 
-// ReplaceEvaluations replaces the evaluations in a group's sum with those of its complete fixed
-// sets. The discarded evaluations came from older nodes and were not summed over a fixed set.
+// ReplaceEvaluations replaces the evaluations in a group's sum with the total of the given sums
+// over fixed sets. Nodes that run an older version of choir include their evaluations in the
+// group's sum. Those evaluations are discarded, because they were not summed over a fixed set.
 func ReplaceEvaluations(group *fedavg.Sum, whole []SetSum) {
 	clear(group.Evaluations)
 	clear(group.Evaluated)

@@ -16,15 +16,18 @@ type TopItems struct {
 	Probabilities []float32
 }
 
-// Each Adam step updates all embedding tables, so a recommender uses large batches. The batch size
-// is reduced, where possible, so that an epoch has at least minSteps steps.
+// These settings are for distilling a recommender. Each Adam step updates all embedding tables and
+// is therefore expensive, so the batches are large. With few rows, the batch size is reduced where
+// possible, so that an epoch has at least minSteps steps.
 const (
 	topItemsBatch, minSteps = 256, 50
 	topItemsRate            = .01
 )
 
-// distilTopItems trains a recommender to minimise the cross entropy with its teacher's top items
-// (Hinton, Vinyals and Dean 2015, §2, at temperature 1). All other items have target probability 0.
+// distilTopItems trains a student recommender from the items that a teacher model ranks highest for
+// each row. It minimises the cross entropy with the teacher's probabilities (Hinton, Vinyals and
+// Dean 2015, section 2, at temperature 1). Items that the teacher did not list have target
+// probability 0.
 func (c *Builder) distilTopItems(
 	ctx context.Context, cfg compress.DistilConfig,
 ) (*model.Model, error) {
@@ -55,14 +58,16 @@ func (c *Builder) distilTopItems(
 	return &student, nil
 }
 
-// teacherSource is a model.Source that expands the teacher's top items to dense targets one batch
-// at a time. Dense targets for all rows would need one number per row and item.
+// teacherSource is the model.Source for training a student recommender. The teacher model provides
+// only its top items for each row, but training needs a target probability for every item.
+// teacherSource builds those targets one batch at a time, because they would take too much memory
+// for all rows at once.
 type teacherSource struct {
 	x             []float32
 	targets       []TopItems
-	remaining     []int // rows not yet read in this pass
+	remaining     []int // indexes of the rows not yet read in the current epoch
 	epoch, epochs int
-	progress      compress.Progress // may be nil
+	progress      compress.Progress // receives a progress report at each epoch; may be nil
 }
 
 func (l *teacherSource) Len() int { return len(l.targets) }

@@ -22,14 +22,15 @@ type Builder struct {
 	Spec   *choirv1.JobSpec
 	Float  *model.Model
 	Public []float32 // features of the public rows for training a student; may be nil
-	// TeacherOutputs, if not nil, makes the student learn from a model other than Float. It holds
-	// that model's outputs for the public rows, in the format of compress.DistilAnswers. The
-	// default student then has the architecture of Float.
+	// TeacherOutputs is set if the student should learn from a separate teacher model rather than
+	// from Builder.Float. It holds the teacher's outputs for the public rows, in the format of
+	// compress.DistilAnswers. Unless the job specifies a student, the student then has the
+	// architecture of Builder.Float.
 	TeacherOutputs []float32
 	// TeacherItems is an alternative to TeacherOutputs for recommenders. It holds the teacher's top
 	// items for each public row, and may be nil.
 	TeacherItems []TopItems
-	Progress     compress.Progress // may be nil
+	Progress     compress.Progress // receives progress reports while the student trains; may be nil
 
 	student *model.Model // nil until the student has been built
 }
@@ -39,7 +40,9 @@ func (c *Builder) Build(ctx context.Context, name string) (m *model.Model, err e
 	if name == model.VariantFloat32 {
 		return c.Float, nil
 	}
-	if c.Float, err = c.Float.Native(); err != nil { // convert an external model to native layers
+	// Compression works only on choir's own layers, so first convert a model that an external
+	// trainer has trained.
+	if c.Float, err = c.Float.Native(); err != nil {
 		return nil, err
 	}
 	switch name {
@@ -101,7 +104,8 @@ func (c *Builder) distillation() (cfg compress.DistilConfig, err error) {
 	if !jobspec.IsPlain(job.Schema) {
 		cfg.Optimiser = job.Local.Optimiser
 	}
-	// these encodings have many inputs, so unclipped SGD can diverge
+	// Input encodings other than the standard one produce many inputs, which can make SGD diverge.
+	// Use the job's gradient clipping for the student as well.
 	if job.Schema.Inputs() != schemas.InputsStandard {
 		cfg.Clip = job.Local.Clip
 	}
@@ -118,8 +122,9 @@ func (c *Builder) distillation() (cfg compress.DistilConfig, err error) {
 	return cfg, err
 }
 
-// studentSeed returns the seed for distillation. It ignores the name of a job with 0 rounds, so
-// that choir model push produces the same student as choir model compress.
+// studentSeed returns the random seed for training the student. The seed normally depends on the
+// job's name, but not for a job with 0 rounds. This lets choir model push, which submits such a
+// job, produce the same student as choir model compress.
 func studentSeed(spec *choirv1.JobSpec) uint64 {
 	name := spec.Name
 	if spec.Rounds == 0 {
@@ -135,7 +140,9 @@ const (
 	importedRate  = .003
 )
 
-// explicitRate returns the student's learning rate, or 0 if it is the default for plain SGD.
+// explicitRate returns the student's learning rate if the job has changed it from
+// jobspec.DefaultStudentRate. Otherwise it returns 0, so that the caller can choose a rate that
+// suits its optimiser.
 func explicitRate(spec *choirv1.JobSpec) float64 {
 	if spec.StudentRate == jobspec.DefaultStudentRate {
 		return 0

@@ -17,19 +17,21 @@ import (
 // Min is the smallest public weight, and also the smallest difference between two public weights.
 const Min = 16
 
-// Coarse rounds a number of rows up to three significant binary digits: 16, 32, … 128, 160, 192,
-// 224, 256, 320 and so on. It rounds up because the weight is an upper bound for a node's
-// statistics and counts.
+// Coarse hides an exact number of rows by rounding it up to one of 16, 32, … 128, 160, 192, 224,
+// 256, 320 and so on. These values have at most three significant binary digits. It never rounds
+// down, because the result also serves as an upper bound on the counts in a node's masked update.
 func Coarse(rows int64) int64 {
 	rows = min(max(rows, 1), fedavg.MaxWeight)
 	step := max(int64(1)<<max(bits.Len64(uint64(rows))-3, 0), Min)
 	return (rows + step - 1) / step * step
 }
 
-// Next returns a node's new public weight, given its previous weight (0 if there was none) and its
-// number of rows. The weight rises as soon as the number of rows exceeds it. It falls only if the
-// new weight would be less than half the previous one. Without this hysteresis, the weight would
-// reveal each customer whose rows move the count across a rounding boundary.
+// Next returns the rounded weight that a node publishes instead of its number of rows. The last
+// argument is the weight that it published before, or 0 if there was none.
+//
+// The weight rises as soon as the number of rows exceeds it. It falls only if the new weight would
+// be less than half the previous one. Without this hysteresis, a node near a rounding boundary
+// would reveal each time that one customer's rows are added or removed.
 func Next(last, rows int64) int64 {
 	if now := Coarse(rows); now > last || 2*now < last {
 		return now

@@ -6,21 +6,24 @@ import (
 	"sort"
 )
 
-// DominantShare is the share of a masked sum above which the status warns that secure aggregation
-// hides little of a node's update.
+// DominantShare is a warning threshold. If one node can have more than this fraction of the total
+// weight in a masked sum, the sum closely resembles that node's update. The status output then
+// warns that secure aggregation hides little.
 const DominantShare = 0.75
 
-// UnknownPPM is a node's assumed share of a masked sum, in millionths, when no upper bound on its
-// number of rows is public.
+// UnknownPPM is recorded as a node's fraction of a masked sum when that fraction is unknown,
+// because the node published no bound on its number of rows. The value is in millionths, and
+// represents the worst case of 100%.
 const UnknownPPM = 1_000_000
 
-// Sum holds the weights in a masked sum from one node's point of view, before it is known which
-// nodes drop out.
+// Sum holds the aggregation weights of one node and of the other members of its secure aggregation
+// group. It is used to estimate how much of the masked sum can come from that node, before it is
+// known which members drop out.
 type Sum struct {
 	Own   uint64   // the node's weight
 	Peers []uint64 // weights of the other nodes that may be in the sum
-	// Honest is the minimum number of honest peers in the sum: the threshold minus the node itself
-	// and the colluders.
+	// Honest is the minimum number of other honest nodes in the sum. It is the number of members
+	// needed to unmask the sum, minus the node itself and minus the assumed number of colluders.
 	Honest int
 }
 
