@@ -33,7 +33,9 @@ func (c operatorsService) GetJob(
 	}
 	out := c.statuses(ctx, s, j)[0]
 	addRounds(out, j, requestedAttempts(req, j), c.deps.Now())
-	if req.Before == 0 { // only the first page includes these details
+	// A job's rounds are returned in pages. Add the following details only to the first page, which
+	// is the one without req.Before.
+	if req.Before == 0 {
 		c.addSchemaFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
 		out.TrainerFailures = c.trainerFailures(ctx, s, j)
@@ -100,12 +102,14 @@ func (c operatorsService) WatchJob(
 	}
 }
 
-// largeCohort is the cohort size from which watchers are no longer notified of every batch. Each
-// status is expensive, because it queries all coordinators about all nodes.
+// largeCohort is the cohort size at which WatchJob stops sending a new status for every committed
+// batch of updates. Building a status is expensive, because it queries all coordinators about all
+// nodes.
 const largeCohort = 100
 
-// onlyCountsChanged reports whether two versions of a job have the same open attempt and that
-// attempt has a large cohort. In that case only the update counts can have changed.
+// onlyCountsChanged reports whether WatchJob may ignore a change to a job. That is the case if the
+// same attempt is open in both versions of the job and has a large cohort. The change can then only
+// be that more updates have arrived.
 func onlyCountsChanged(was, now *state.Job) bool {
 	r := now.Active()
 	return was != nil && was.Attempts() == now.Attempts() && !now.Ended() && r != nil &&
@@ -127,13 +131,16 @@ func requestedAttempts(req *choirv1.GetJobRequest, j *state.Job) attemptRange {
 	return attemptRange{max(0, to-int(req.Last)), to}
 }
 
-// maxResentAttempts is the maximum number of attempts that one status may resend. That many
-// attempts take about 1 MB.
+// maxResentAttempts limits the size of a WatchJob message that must repeat all of a job's attempts.
+// This number of attempts takes about 1 MB.
 const maxResentAttempts = 8192
 
-// unsentAttempts returns the attempts that a watcher has not received in their final form.
-// Positions are relative to the oldest attempt that the job retains, so all attempts are resent
-// after the job has dropped old ones.
+// unsentAttempts returns the range of a job's attempts that WatchJob must send next. The sent
+// argument is the job as the client last received it. The range covers new attempts and those that
+// were still open then.
+//
+// Attempts are identified by their index in the job's history. If the job has dropped old attempts
+// since, the indexes have shifted, so the range covers all attempts.
 func unsentAttempts(sent, j *state.Job) (attemptRange, error) {
 	switch {
 	case sent.Dropped == j.Dropped:
@@ -145,8 +152,8 @@ func unsentAttempts(sent, j *state.Job) (attemptRange, error) {
 	return attemptRange{0, len(j.Rounds)}, nil
 }
 
-// settledAttempts returns the number of attempts that had already ended when they were sent. Those
-// attempts never change again.
+// settledAttempts returns how many of the attempts that WatchJob has sent to a client had already
+// ended. An attempt that has ended never changes, so it need not be sent again.
 func settledAttempts(sent []*state.Round) int {
 	if i := slices.IndexFunc(sent, func(r *state.Round) bool { return !r.Over() }); i >= 0 {
 		return i
@@ -217,7 +224,9 @@ func evaluationStatus(labelTask task.Task, e state.Evaluation) *choirv1.Evaluati
 		own = append(own, &choirv1.Figure{Key: name, Millionths: e.Reported[name]})
 	}
 	if e.Examples == 0 {
-		return &choirv1.EvaluationSum{Reported: own} // an AUC over zero examples would be misleading
+		// No examples were evaluated, so omit metrics such as the AUC, which would be misleading.
+		// Return only the metrics that external trainers reported.
+		return &choirv1.EvaluationSum{Reported: own}
 	}
 	out := &choirv1.EvaluationSum{
 		Nodes: uint64(e.Nodes), Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,

@@ -75,14 +75,17 @@ func (c *Coordinator) update(
 	}
 	update.Repeated = repeated
 	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
-	if !jobspec.Declare(cmd.Spec).Guarded() { // the updated job may invite additional nodes
+	// The updated job is neither private nor masked, and it may now invite additional nodes. Warn
+	// if its reports could be subtracted from another job's masked sums.
+	if !jobspec.Declare(cmd.Spec).Guarded() {
 		reply.Warnings = rounds.PlainJobWarnings(s, j)
 	}
 	return reply, nil
 }
 
-// inheritDefaults copies the values that the coordinators chose for a job into an update of that
-// job, so that resubmitting the original job file changes nothing.
+// inheritDefaults fills in a job update with the settings that the coordinators chose automatically
+// when the job was submitted. Otherwise an update with the unchanged job file would look like a
+// change.
 func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 	spec := req.Spec
 	if req.FitDuration && (present.LongestMs > 0 || present.DurationMs != spec.DurationMs) {
@@ -92,7 +95,8 @@ func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	}
 	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
-		// Only the job's stored statistics require this protocol version.
+		// The job's settings alone do not need this protocol version, so it was raised for the
+		// statistics of the starting model. The update must keep that version.
 		!protocol.ImputationValues.In(state.SpecNeeds(present)) {
 		spec.Protocol = max(spec.Protocol, present.Protocol)
 	}

@@ -32,7 +32,7 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		return err
 	}
 	if Furnished(cfg.Dir) {
-		return nil // New validates the existing identity
+		return nil // This coordinator has already joined. Its identity is validated later, by New.
 	}
 	if token.Role != seal.RoleCoordinator {
 		return usererr.WithKind(fmt.Errorf("join: the token is for a %s, not a coordinator; ask an "+
@@ -110,8 +110,9 @@ func awaitApproval(
 	}
 }
 
-// postJoin sends the join request to one coordinator. It accepts an approval only if the root
-// certificate in the reply is the token's root or its verified successor.
+// postJoin sends the join request to one coordinator. An approval contains the federation's root
+// certificate. postJoin accepts the approval only if this is the root that the token names, or a
+// newer root that has verifiably replaced it.
 func postJoin(
 	ctx context.Context, deps Deps, token *seal.Token, address string, req *choirv1.JoinRequest,
 ) (*choirv1.JoinReply, error) {
@@ -137,7 +138,8 @@ func postJoin(
 	return reply, err
 }
 
-// joinKeys holds the seeds of a coordinator's identity key and issuing key.
+// joinKeys holds the Ed25519 seeds of a new coordinator's two keys. Key identifies the coordinator,
+// and Issuer signs the certificates that it issues to nodes.
 type joinKeys struct{ Key, Issuer []byte }
 
 func newJoinKeys(deps Deps) (*joinKeys, error) {

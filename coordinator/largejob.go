@@ -13,12 +13,13 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// commandHeadroom is the number of bytes reserved for fields that are added to a command later: the
-// user who issued it, the time, and the weights of the job's first model.
+// commandHeadroom is the number of bytes to leave free when checking whether a submitted job fits
+// in a Raft log entry. Three fields are added after the check: the user who submitted the job, the
+// time, and the digest of the starting model's weights.
 const commandHeadroom = 256 + 80
 
-// offloadSchema moves a job's schema into a blob if the job is too large for a log entry. Smaller
-// jobs are left unchanged, so that older nodes can participate in them.
+// offloadSchema moves a job's schema into a blob if the job is too large for a Raft log entry. A
+// job that fits is left unchanged, because older nodes cannot read a schema from a blob.
 func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob) error {
 	schema := cmd.Spec.Schema
 	entry := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}

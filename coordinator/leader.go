@@ -29,7 +29,9 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
 		for name, j := range c.replica.State().Jobs {
-			if rounds.HasWork(j) && !driven[name] { // includes idle jobs whose next run is starting
+			// Start one goroutine for each job that does not have one yet. This includes idle
+			// recurring jobs, whose goroutine starts the next run.
+			if rounds.HasWork(j) && !driven[name] {
 				driven[name] = true
 				wg.Go(func() {
 					c.rounds.RunJob(ctx, term, name)
@@ -49,8 +51,9 @@ func (c *Coordinator) lead(ctx context.Context, term uint64) {
 	}
 }
 
-// commitGenesis commits the genesis entry unless it already exists. All initial voters have the
-// same configuration, so any of them may commit it.
+// commitGenesis commits the genesis entry, which creates the federation, unless the entry already
+// exists. All initial coordinators have the same configuration, so it does not matter which of them
+// commits it.
 func (c *Coordinator) commitGenesis(ctx context.Context) {
 	if c.replica.State().Cluster != "" {
 		return

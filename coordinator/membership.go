@@ -31,8 +31,9 @@ const (
 	leavePollInterval = 50 * time.Millisecond
 )
 
-// voters returns the coordinators in the replicated state. Before any state has been applied, it
-// returns the initial voters, or the voters at the time when this coordinator joined.
+// voters returns the coordinators that are listed in the replicated state. That list is empty until
+// the first log entries have been applied. Until then, voters returns the list that this
+// coordinator received when it was created or joined.
 func (c *Coordinator) voters() []cluster.Voter {
 	s := c.replica.State()
 	if s.Cluster == "" {
@@ -83,17 +84,16 @@ func (c *Coordinator) admit(id seal.Identity) error {
 var errRetired = fmt.Errorf("the certificate was signed by a retired root key: %w",
 	seal.ErrRevoked)
 
-// admitHandshake is a more lenient version of admit for TLS handshakes.
+// admitHandshake decides whether to accept a TLS connection. It is like admit, but also accepts the
+// following callers:
 //
-// A replica that was offline may not know about newer coordinators, one of which may be the leader.
-// As long as the replica knows of no leader on its own roster, it therefore accepts any coordinator
-// that the root has certified, unless that coordinator is known to be removed. Such a peer can use
-// only Raft and gossip, because every RPC calls admit. The replica learns the current membership
-// through Raft.
-//
-// A removed coordinator is accepted until Raft has dropped its vote. A node or officer is also
-// accepted if its membership cannot be checked until the log has been replayed. Its call can then
-// return an error that explains the rejection.
+//   - An unknown coordinator that the root has certified, if none of the coordinators on the local
+//     roster is known to be the leader. A replica that was offline may have missed new coordinators
+//     joining, and one of them may now be the leader. The replica needs the connection to catch up
+//     through Raft. The peer can use only Raft and gossip, because every RPC calls admit.
+//   - A removed coordinator, as long as it is still in the Raft configuration.
+//   - A node or officer whose membership cannot be checked because the log is still being replayed.
+//     The RPC can then return an error that explains the problem.
 func (c *Coordinator) admitHandshake(id seal.Identity) error {
 	if c.mayBeUnapplied(id) && status.Code(c.admitReplayed(context.Background(), id)) == codes.Unavailable {
 		return nil
@@ -120,17 +120,19 @@ func (c *Coordinator) admitHandshake(id seal.Identity) error {
 	return nil
 }
 
-// isRemoved reports whether a coordinator was removed from the state and Raft has also dropped its
-// vote. Until both have happened, the other coordinators may still need that vote. For example, if
-// one of two coordinators is removed, the other cannot commit on its own until the Raft
-// configuration has changed.
+// isRemoved reports whether a coordinator's removal is complete. A removal has two steps: the
+// coordinator is first removed from the replicated state, and then from the Raft configuration.
+// Between these steps, the other coordinators may still need its vote. For example, if one of two
+// coordinators is removed, the remaining one cannot commit on its own until the second step is
+// done.
 func (c *Coordinator) isRemoved(name string, key ed25519.PublicKey) bool {
 	s := c.replica.State()
 	if !c.removedKeys.has(s, key) {
 		return false
 	}
-	// If a new coordinator has the same name, the old one's vote was dropped before the new one was
-	// admitted.
+	// A new coordinator may have joined under the same name. The Raft configuration then lists the
+	// name again, but the old coordinator is certainly gone: it had to leave the configuration
+	// before the new one could join.
 	_, again := s.Coordinator(name)
 	return again || !c.replica.HasServer(name)
 }
@@ -154,7 +156,9 @@ func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	for ; f.read < s.Log.Size(); f.read++ {
 		r, err := audit.Decode(s.Log.Record(f.read))
 		if err != nil {
-			continue // record types from newer versions never remove a coordinator
+			// Skip a record that this version of choir cannot decode. This is safe, because record
+			// types from newer versions never remove a coordinator.
+			continue
 		}
 		switch r := r.(type) {
 		case *audit.Genesis:
@@ -175,7 +179,8 @@ func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	return f.removed[string(key)]
 }
 
-// add records a coordinator's key. If the key was marked as removed, add clears the mark.
+// add records a coordinator's public key. It also deletes the key from the set of removed keys, in
+// case the coordinator has joined again with the same key.
 func (f *removedKeys) add(v audit.Coordinator) {
 	if key, err := keyOf(v.Chain); err == nil {
 		f.known[v.Name] = string(key)
@@ -223,15 +228,17 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 			s.Cluster != ""}); now != seen {
 			seen = now
 			if c.removedKeys.has(s, c.publicKey()) {
-				// Allow time to respond to the caller that requested this coordinator's removal.
+				// This coordinator has been removed. Wait briefly before shutting down, so that it
+				// can still respond to the call that requested the removal.
 				leaving = time.After(removalGrace / 4)
 			}
 			c.wire.Recheck(func(id seal.Identity) error {
 				err := c.admit(id)
 				if id.Role == seal.RoleCoordinator || errors.Is(err, errRetired) {
-					// Keep these connections for now. A removed peer should still receive the log
-					// entry that removes it. The operator who is rotating the root still has a
-					// certificate from the old root.
+					// Do not close two kinds of connections yet; they are checked again after
+					// removalGrace. A removed coordinator should still receive the log entry that
+					// removes it. An operator who has just retired the root key should still
+					// receive the response, although the operator's certificate is now invalid.
 					return nil
 				}
 				return err
@@ -245,12 +252,15 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 		case <-removalSeen:
 			return ErrRemoved
 		case <-leaving:
-			// The Raft configuration is not part of the state, so it has to be polled.
+			// Shut down once this coordinator has also left the Raft configuration. Changes to that
+			// configuration trigger no notification, so check it periodically.
 			if c.isRemoved(c.cfg.Name, c.publicKey()) {
 				return ErrRemoved
 			}
 			leaving = time.After(leavePollInterval)
-		case <-farewell: // a removed coordinator has had time to learn of its removal
+		// The grace period after a membership change is over, so any removed coordinator has had
+		// time to learn of its removal. Close its connections now.
+		case <-farewell:
 			farewell = nil
 			c.wire.Recheck(c.admitHandshake)
 			c.peers.CloseExcept(c.voters())

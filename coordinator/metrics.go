@@ -17,11 +17,13 @@ type metrics struct {
 	registry     *prometheus.Registry
 	updates      *prometheus.CounterVec // updates received by this coordinator, by outcome
 	bytes        prometheus.Counter     // bytes of encrypted updates received
-	rounds       *prometheus.CounterVec // ended rounds in this replica's log, by kind and outcome
+	rounds       *prometheus.CounterVec // number of rounds that have ended, by kind and outcome
 	refused      prometheus.Counter     // rejected TLS handshakes
 	roundSeconds *prometheus.GaugeVec   // duration of the last closed round, by kind
 
-	void, groupsLeftOut prometheus.Counter // void masked rounds, and groups excluded from a sum
+	// These counters are for masked rounds. They count the rounds that were void, and the groups
+	// that were excluded from a round's sum.
+	void, groupsLeftOut prometheus.Counter
 }
 
 func newMetrics() *metrics {
@@ -60,7 +62,8 @@ func newMetrics() *metrics {
 		}),
 	}
 	for _, outcome := range []string{"committed", "given_up", "refused"} {
-		// Initialise the series to 0, so that the first increment shows as a change.
+		// Create each Prometheus series now, with the value 0. Otherwise it would first appear with
+		// a non-zero value, and queries would miss the first increase.
 		m.updates.WithLabelValues(outcome)
 	}
 	for _, kind := range []choirv1.RoundKind{choirv1.RoundKind_ROUND_KIND_STATISTICS,

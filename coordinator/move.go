@@ -8,9 +8,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A federation's only coordinator can change its address; see Config.MayMove. It commits the new
-// address first, and then saves it in the identity file. If the coordinator restarts between these
-// steps, it moves to the address in its configuration.
+// A coordinator can change its address only if it is the federation's sole coordinator; see
+// Config.MayMove. It first commits the new address to the Raft log, and then saves the address in
+// its identity file. If it restarts between these two steps, the address in its configuration takes
+// precedence.
 
 // addressMismatchError returns the error for a coordinator whose configured address differs from
 // its registered address and cannot be changed.
@@ -24,7 +25,8 @@ func addressMismatchError(cfg Config, known string) error {
 		cfg.Name, known, cfg.Address, fix)
 }
 
-// move commits the configured address if MayMove is set and the state holds a different address.
+// move changes this coordinator's registered address to the one in its configuration, by committing
+// it to the Raft log. It does nothing if the addresses are equal or Config.MayMove is false.
 func (c *Coordinator) move(ctx context.Context) {
 	moved := func(s *state.State) bool {
 		own, _ := s.Coordinator(c.cfg.Name)

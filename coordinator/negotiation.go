@@ -10,9 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Bounds on the interval at which the leader polls the voters for their protocol versions. The
-// interval is short after an election, when other voters may be starting, and grows while a voter
-// still runs an older version.
+// The leader polls the other coordinators for their protocol versions, at an interval between these
+// bounds. The interval is short right after an election, because other coordinators may still be
+// starting. It then doubles for as long as any coordinator runs an older version.
 const (
 	minNegotiationInterval = 50 * time.Millisecond
 	maxNegotiationInterval = 5 * time.Second
@@ -49,8 +49,9 @@ func (c *Coordinator) negotiateProtocol(ctx context.Context) {
 	}
 }
 
-// commonProtocol queries the protocol versions of all voters. It returns the newest version that
-// all of them support, and the name of a voter that supports no newer version.
+// commonProtocol queries all coordinators for their protocol versions. It returns the newest
+// version that all of them support, and the name of a coordinator that prevents the use of a newer
+// one.
 func (c *Coordinator) commonProtocol(
 	ctx context.Context, s *state.State,
 ) (newest uint32, oldest string) {

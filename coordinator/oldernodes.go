@@ -13,21 +13,26 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Clients choose a job's default settings before they submit the job. The defaults depend on the
-// schema and on the protocol versions of the nodes, which the code in this file reports.
+// This file reports which protocol versions the nodes support. Clients need this information before
+// they submit a job, because a job's default settings depend on those versions as well as on the
+// schema.
 
 // maxOlderNodeNames is the maximum number of outdated nodes that a status lists by name.
 const maxOlderNodeNames = 3
 
-// addOlderNodes adds to the status the nodes whose protocol version is below the given version,
-// where 0 means protocol.Current. If all coordinators support the newest protocol version, it first
-// waits until they have adopted it.
+// addOlderNodes adds a list of outdated nodes to a status reply. A node is outdated if its protocol
+// version is below the than argument; 0 means protocol.Current.
+//
+// The reply also gives the federation's protocol version. Just after an upgrade, all coordinators
+// may support the newest version without having switched to it yet. addOlderNodes then waits
+// briefly for the switch.
 func (c *Coordinator) addOlderNodes(ctx context.Context, than uint32, out *choirv1.StatusReply) {
 	if !slices.ContainsFunc(out.Replicas,
 		func(r *choirv1.ReplicaStatus) bool { return r.Protocol < protocol.Current }) {
 		within, cancel := context.WithTimeout(ctx, 2*maxNegotiationInterval)
 		defer cancel()
-		// If the wait times out, the status reports the older protocol.
+		// A timeout is not an error here. The status then reports the protocol version that is
+		// still in use.
 		_, _ = c.replica.Wait(within, func(s *state.State) bool { return s.Speaks() >= protocol.Current })
 	}
 	s := c.replica.State()
@@ -45,7 +50,10 @@ func (c *Coordinator) olderNodes(
 	for _, name := range s.NodeNames() {
 		n, one := s.Nodes[name], all[name]
 		older := protocol.Of(one.Protocol) < than
-		if one.Expires == 0 { // no poll recorded: the node is new, or offline since an upgrade
+		// No poll from this node is on record, so its version is uncertain. It is either new or has
+		// been offline since the coordinators were upgraded. Assume that it is outdated if it has
+		// trained before, or if its status was loaded from disk after a restart.
+		if one.Expires == 0 {
 			older = n.Spent > 0 || one.Restored
 		}
 		speaks := protocol.Of(one.Protocol)

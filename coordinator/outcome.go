@@ -8,9 +8,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// outcome returns the result of a node's update: a receipt if the update was counted, a refusal if
-// it never will be, and "pending" otherwise. The result depends only on the applied log, so every
-// coordinator returns the same result, with its own signature.
+// outcome reports what became of a node's update. It returns a signed receipt if the round accepted
+// the update, a signed refusal if the round never will, and "pending" otherwise. The result depends
+// only on the applied Raft log, so all coordinators return the same result, each with its own
+// signature.
 func (c nodesService) outcome(
 	s *state.State, key attempt.ID, node string, update state.Digest,
 ) *choirv1.Outcome {
@@ -85,8 +86,8 @@ func (c nodesService) refusal(
 	}}}
 }
 
-// sign signs body with this coordinator's certified key. It returns a list of one signature,
-// because the message format allows for the signatures of a majority.
+// sign signs body with this coordinator's key. The result is a list with a single signature,
+// because receipts and refusals have a format that can hold several coordinators' signatures.
 func (c nodesService) sign(domain string, body []byte) []*choirv1.Signature {
 	return []*choirv1.Signature{{Signer: c.cfg.Name,
 		Signature: seal.Sign(c.certificates.Load().key(), domain, body)}}

@@ -15,7 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// callerExpiryNotice is how long before the caller's own certificate expires an alert is shown.
+// callerExpiryNotice is how far in advance users are alerted that their own certificate will
+// expire.
 const callerExpiryNotice = 30 * 24 * time.Hour
 
 // monitoringService reports the health of the federation and its models to users.
@@ -42,8 +43,8 @@ func (c *Coordinator) overview(ctx context.Context, s *state.State) *choirv1.Ove
 	return c.assess(ctx, s).Overview
 }
 
-// assess queries all coordinators and returns a report with the overview and with each node's
-// condition and alerts.
+// assess queries all coordinators and returns a health report for the federation. The report
+// contains the overview, and each node's health and alerts.
 func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Report {
 	return monitor.Assess(c.facts(ctx, s))
 }
@@ -71,7 +72,8 @@ func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 	return facts
 }
 
-// nodeFacts returns the status and the condition of each node that is not revoked.
+// nodeFacts returns the status and the latest health report (Condition) of each node that is not
+// revoked.
 func (c *Coordinator) nodeFacts(ctx context.Context, s *state.State) (nodes []monitor.Node) {
 	fleet := c.presence.Fleet(ctx, s)
 	names := slices.DeleteFunc(s.NodeNames(), func(n string) bool { return s.Nodes[n].Revoked })
@@ -89,8 +91,8 @@ func (c *Coordinator) nodeFacts(ctx context.Context, s *state.State) (nodes []mo
 	return nodes
 }
 
-// outlooks returns the rounds.Outlook of each running job. It queries all coordinators once per
-// job.
+// outlooks returns, for each running job, when it trains next and what prevents it from training
+// (see rounds.Outlook). It queries all coordinators once per job.
 func (c *Coordinator) outlooks(ctx context.Context, s *state.State) map[string]rounds.Outlook {
 	all := map[string]rounds.Outlook{}
 	for name, j := range s.Jobs {
@@ -101,8 +103,9 @@ func (c *Coordinator) outlooks(ctx context.Context, s *state.State) map[string]r
 	return all
 }
 
-// neverTrained returns the nodes that have missed every training round since they enrolled. It
-// reads the audit log only if an offline node might be one of them.
+// neverTrained returns the nodes that have missed every training round since they enrolled. Finding
+// them requires reading the audit log. To avoid that cost, neverTrained returns nil unless some
+// node is offline and has never trained.
 func (c *Coordinator) neverTrained(s *state.State, nodes []*choirv1.NodeStatus) map[string]bool {
 	suspect := func(n *choirv1.NodeStatus) bool { return n.Spent == 0 && !n.Present && !n.Resting }
 	if !slices.ContainsFunc(nodes, suspect) {

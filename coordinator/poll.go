@@ -34,7 +34,9 @@ func (c nodesService) Poll(
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
 	c.canaries.Record(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
-		// Store the trainer output first, because recording a decline may end the round.
+		// The node has declined some tasks. First store any error output from its external trainer,
+		// and only then record the declines. Recording a decline may end the round, and the output
+		// should be available by then.
 		c.presence.NoteTrainerFailures(c.replica.State(), node, req.Declined)
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)
 	}
@@ -59,7 +61,9 @@ func (c nodesService) Poll(
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
-		// The poll's context may have expired, so the proof of the regrouping uses its own timeout.
+		// If the job's fixed sets have been reassigned, attach a proof that the audit log records
+		// this. The poll's own deadline may already have passed, so fetch the proof without that
+		// deadline.
 		if t := reply.GetTask(); t.GetGrouping() > 1 {
 			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
 				func(held *attestedHead) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
@@ -72,7 +76,10 @@ func (c nodesService) Poll(
 			return reply, nil
 		}
 		if !req.Onward || !isWantedElsewhere(s, req.Working.GetKey().GetJob(), node) {
-			changed = nil // reply early to a counted update only if another job is waiting for this node
+			// A node may poll while it is still uploading an update. Watching the state lets the
+			// poll return a new task as soon as that update is accepted. Do so only if another job
+			// is waiting for the node.
+			changed = nil
 		}
 		select {
 		case <-roundsChanged:
@@ -85,8 +92,9 @@ func (c nodesService) Poll(
 	}
 }
 
-// pollReply builds the reply to a poll. It returns nil if there is nothing new for the node, unless
-// the poll's wait time has run out (due).
+// pollReply builds the reply to a node's poll. If there is nothing new for the node, it returns
+// nil, and the poll keeps waiting. The due argument is true once the poll's wait time has run out;
+// pollReply then always returns a reply.
 func (c nodesService) pollReply(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
@@ -151,12 +159,12 @@ func isClosedTo(s *state.State, key attempt.ID, node string) bool {
 	return r != nil && (r.Phase != state.PhaseOpen || j.Ended() || r.Invites(node) && !r.Wants(node))
 }
 
-// maxOutcomeQueries is the maximum number of attempts whose outcome one poll may request. A node
-// requests one per job.
+// maxOutcomeQueries limits how many past attempts a node may ask about in one poll, to learn
+// whether they used its updates. A node asks about at most one attempt per job.
 const maxOutcomeQueries = 64
 
-// attemptOutcomes returns how the given attempts ended for a node. It omits attempts that are still
-// open.
+// attemptOutcomes reports, for each given attempt, whether its result includes the node's update.
+// It omits attempts that have not ended yet.
 func attemptOutcomes(
 	s *state.State, node string, keys []*choirv1.RoundKey,
 ) (out []*choirv1.RoundEnd) {
@@ -172,15 +180,16 @@ func attemptOutcomes(
 		if r := j.Find(k.Round, k.Attempt); r != nil && r.Over() {
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.KeepsUpdate(r, node)})
 		} else if j.HasDropped(k.Round) {
-			// The outcome is unknown, so the node must assume that its update was used.
+			// The round is so old that it was dropped from the job's history, so its outcome is
+			// unknown. To be safe, report that the node's update was used.
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: true})
 		}
 	}
 	return out
 }
 
-// newerReleases returns, for each model, the newest release that the node can serve, unless the
-// node already has that release.
+// newerReleases returns the releases that a node should download. For each model, this is the
+// newest release that the node can serve. A model is omitted if the node already has that release.
 func newerReleases(
 	s *state.State, node string, held map[string]uint64, speaks uint32,
 ) []*choirv1.ReleaseRef {
@@ -190,7 +199,9 @@ func newerReleases(
 			if protocol.Of(r.Protocol) > speaks {
 				continue
 			}
-			if r.Ends(node) { // r was recalled; offer no earlier release without a rollback
+			// The release that this node would get has been recalled. Do not fall back to an
+			// earlier release; that requires an operator to roll back.
+			if r.Ends(node) {
 				break
 			}
 			if r.Deleted || r.Withheld() != "" || !r.Gets(node) {
@@ -245,12 +256,16 @@ func (c nodesService) task(
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
 		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.IsGrouped(r)
-		// the node cannot apply tree differences
+		// For a tree model, nodes normally download only the changes since the previous round. This
+		// node or round uses a protocol that is too old for that, so the node must download the
+		// whole model.
 		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model {
 			t.Shadowed = false
 		}
 		t.Next = c.rounds.Next(s, name, r)
-		if t.Grouped && !r.Adopted() { // each step of a masked round has its own deadline
+		// This masked round has set up its own groups, and each of its steps has a separate
+		// deadline. Give the node the full duration, not what remains since the round opened.
+		if t.Grouped && !r.Adopted() {
 			t.RemainingMs = max(t.Job.DurationMs, t.Job.LongestMs)
 		}
 		return t, nil
@@ -262,16 +277,18 @@ func (c nodesService) task(
 // job, and then by name. Jobs that the node has never worked on come first.
 func leastRecentlyServed(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
 	last := map[string]int{}
-	for i, k := range finished { // the list is ordered from oldest to newest
+	// The finished tasks are ordered from oldest to newest, so a higher index means more recent.
+	for i, k := range finished {
 		last[k.GetJob()] = i + 1
 	}
 	return slices.SortedFunc(maps.Keys(jobs),
 		func(a, b string) int { return cmp.Or(cmp.Compare(last[a], last[b]), cmp.Compare(a, b)) })
 }
 
-// isLaterAttempt reports whether r is later than the attempt that a node has finished. It first
-// compares how many restores from backup preceded each attempt, because rounds that were lost in a
-// restore may have had higher numbers.
+// isLaterAttempt reports whether attempt r comes after done, an attempt that a node has finished.
+// Round numbers alone cannot decide this, because restoring the federation from a backup can set
+// them back. An attempt from after a restore therefore always counts as later than one from before
+// it.
 func isLaterAttempt(r *state.Round, done *choirv1.RoundKey) bool {
 	if now, then := audit.RestoreOf(r.Attempt), audit.RestoreOf(done.Attempt); now != then {
 		return now > then
@@ -291,9 +308,10 @@ func epochKeys(s *state.State, r *state.Round) []*choirv1.EpochKey {
 	return out
 }
 
-// addresses returns the voters' upload addresses, sorted by gossiped load. Voters whose load is
-// unknown come last, in name order. A coordinator that joined after the task's round started is
-// omitted, because it cannot decrypt that round's updates.
+// addresses returns the addresses of the coordinators to which a node may upload its update, least
+// loaded first. Coordinators with an unknown load come last, in name order. A coordinator is
+// omitted if it joined after the task's round opened, because it cannot decrypt that round's
+// updates.
 func (c nodesService) addresses(s *state.State, task *choirv1.Task) []*choirv1.UploadAddress {
 	var out []*choirv1.UploadAddress
 	listed := map[string]bool{}

@@ -21,7 +21,9 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 		return false
 	}
 	for _, j := range s.Jobs {
-		if j.IsQuery() { // a query's result is available only through GetAnswer
+		// The blobs of a query are not public. Its result must be fetched with GetAnswer, which
+		// enforces the privacy policy.
+		if j.IsQuery() {
 			continue
 		}
 		if j.Model == id || j.Statistics == id || j.Strategy == id || j.Shadow.Blob == id {
@@ -43,7 +45,9 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 			}
 		}
 	}
-	for _, j := range s.Jobs { // checked last, because decoding specifications is slow
+	// A job's schema is public too. Check this last, because it requires decoding every job's
+	// specification, which is slow.
+	for _, j := range s.Jobs {
 		if schemaBlob(j.MustSpec()) == id {
 			return true
 		}
@@ -51,7 +55,8 @@ func isPublicBlob(s *state.State, id state.Digest) bool {
 	return false
 }
 
-// streamPublic sends a blob in chunks. The blob must be public, or an encoder that is still in use.
+// streamPublic sends a blob to a node or operator in chunks. It rejects the request unless the blob
+// is public (see isPublicBlob) or is a text encoder that a job or release still uses.
 func (c *Coordinator) streamPublic(
 	req *choirv1.BlobRequest, stream grpc.ServerStreamingServer[choirv1.BlobChunk],
 ) error {
@@ -67,7 +72,9 @@ func (c *Coordinator) streamPublic(
 		if !slices.Contains(liveEncoders(s), id) {
 			return status.Errorf(codes.NotFound, "blob %x does not exist or is not public", req.Id)
 		}
-		shared = false // caching an encoder would evict the rounds' models
+		// The blob is a text encoder. Serve it from disk, because caching it would evict the models
+		// that open rounds need.
+		shared = false
 	}
 	if len(req.Base) > 0 {
 		return c.streamChain(ctx, req, send)
@@ -82,8 +89,8 @@ func (c *Coordinator) streamPublic(
 	err := serve(ctx, [32]byte(req.Id), req.Offset, minPublicChunk,
 		func(m *choirv1.BlobChunk) error {
 			total = max(total, m.Total)
-			// Drop the last req.Omit bytes, which the receiver already has, but never send an empty
-			// chunk.
+			// The receiver already has the last req.Omit bytes of the blob, so cut them off. If
+			// only those bytes remain, send the chunk unchanged, because a chunk must not be empty.
 			if left := total - req.Offset - sent; left > req.Omit {
 				m.Data = m.Data[:min(uint64(len(m.Data)), left-req.Omit)]
 			}
@@ -105,6 +112,7 @@ func (c *Coordinator) streamPublic(
 // errStreamComplete stops a stream early when the receiver already has the remaining bytes.
 var errStreamComplete = errors.New("the receiver already has the remaining bytes")
 
-// minPublicChunk is the minimum size in bytes of a chunk that is sent to nodes. A dropped
-// connection loses the chunk in transit, which is two seconds of transfer at 64 kbit/s.
+// minPublicChunk is the minimum size in bytes of the chunks in which blobs are sent to nodes. It is
+// small because a chunk must be sent again if the connection drops during its transfer. At 64
+// kbit/s, a chunk of this size takes two seconds.
 const minPublicChunk = 16 << 10

@@ -26,14 +26,16 @@ const (
 	// removalCheckInterval is how often a coordinator without a leader checks whether it has been
 	// removed.
 	removalCheckInterval = 2 * time.Second
-	// restoreCheckInterval is how often every coordinator checks whether the federation was
-	// restored from a backup without it. The check runs even if there is a leader: if a majority of
-	// the old coordinators was presumed lost but comes back, it elects a leader of its own.
+	// restoreCheckInterval is how often a coordinator checks whether it has been replaced by a
+	// federation that was restored from a backup. The check runs even while there is a leader. If
+	// most of the replaced coordinators come back online, they elect a leader among themselves and
+	// would otherwise never notice the restore.
 	restoreCheckInterval = time.Minute
 )
 
-// Membership reports to the holder of a certificate whether its membership has ended. It reveals
-// nothing to anyone else.
+// Membership lets a node, coordinator or user find out whether it has been revoked or removed. The
+// request must be signed with the key of the certificate in question, so nobody can ask about
+// another member.
 func (c enrolmentService) Membership(
 	_ context.Context, req *choirv1.MembershipRequest,
 ) (*choirv1.MembershipReply, error) {
@@ -86,8 +88,8 @@ func clampToValidity(leaf *x509.Certificate, now time.Time) time.Time {
 	return now
 }
 
-// membershipEnded reports whether the local log records the end of id's membership. Unlike admit,
-// it does not treat an unknown member as removed.
+// membershipEnded reports whether this coordinator's log shows that id was revoked or removed.
+// Unlike admit, it returns false for an identity that the log does not mention at all.
 func (c enrolmentService) membershipEnded(id seal.Identity) bool {
 	s := c.replica.State()
 	switch id.Role {
@@ -113,7 +115,9 @@ func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		// A coordinator that is still catching up may not have applied the latest restore yet.
+		// Check whether another coordinator has proof of a restore from backup that is missing from
+		// the local log. Skip the check while this coordinator is catching up, because its log may
+		// simply not have reached the restore yet.
 		if now := c.deps.Now(); c.freshness.ready() == nil && now.Sub(asked) >= restoreCheckInterval {
 			asked = now
 			if slices.ContainsFunc(c.peerAddresses(),
@@ -135,8 +139,8 @@ func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
 	}
 }
 
-// peerAddresses returns the addresses of the other coordinators in the Raft configuration, which
-// may be newer than the state.
+// peerAddresses returns the addresses of the other coordinators. It reads them from the Raft
+// configuration, because that may be more up to date than the applied state.
 func (c *Coordinator) peerAddresses() (addresses []string) {
 	servers, err := c.replica.Servers()
 	if err != nil {
@@ -150,8 +154,9 @@ func (c *Coordinator) peerAddresses() (addresses []string) {
 	return addresses
 }
 
-// queryMembership sends a membership request to one coordinator. It connects without a client
-// certificate, because the certificate of a removed coordinator would be rejected.
+// queryMembership asks the coordinator at the given address whether this coordinator has been
+// removed. It connects without a client certificate, because the handshake would fail if this
+// coordinator had indeed been removed.
 func (c *Coordinator) queryMembership(
 	ctx context.Context, address string, req *choirv1.MembershipRequest,
 ) (reply *choirv1.MembershipReply, err error) {
@@ -165,9 +170,10 @@ func (c *Coordinator) queryMembership(
 	return reply, err
 }
 
-// provesLaterRestore reports whether the coordinator at the given address can prove a restore that
-// this coordinator has not applied. The proof is a restore record signed by the root key. The other
-// coordinator need not be on the local roster.
+// provesLaterRestore asks the coordinator at the given address whether the federation was restored
+// from a backup. It returns true if the reply proves a restore that is missing from the local log.
+// The proof is a record signed by the root key, so the other coordinator need not be on the local
+// roster.
 func (c *Coordinator) provesLaterRestore(ctx context.Context, address string) bool {
 	root, restored := c.roots().Present(), false
 	stranger := seal.ClientTLS(nil, root, c.deps.Now, cluster.ProtoGRPC, nil)

@@ -26,8 +26,8 @@ type Restoration struct {
 	Number  uint64   // sequence number of the restore
 	Records uint64   // number of records in the backup's audit log
 	Lost    []string // names of the backup's coordinators, which are no longer members
-	// Known is true if the new coordinator has the address of a lost one, so running nodes can find
-	// it.
+	// Known is true if the new coordinator has the same address as one of the coordinators in the
+	// backup. Running nodes can then find it without being reconfigured.
 	Known bool
 }
 
@@ -82,7 +82,9 @@ func restore(
 	}
 	defer unlock()
 	out, err := writeRestoredDir(cfg, deps, box, root, s, backup, number)
-	if err != nil { // clean up, so that another copy of the backup can be tried
+	// Remove the partly restored files, so that the restore can be retried in this directory with
+	// another copy of the backup.
+	if err != nil {
 		err = errors.Join(err, removeRestoredFiles(cfg.Dir))
 	}
 	return out, err
@@ -136,7 +138,8 @@ func writeRestoredDir(
 		out.Lost = append(out.Lost, v.Name)
 		out.Known = out.Known || v.Address == cfg.Address
 	}
-	return out, id.save(cfg.Dir, box) // written last: marks the directory as initialised
+	// Write the identity file last, because its presence marks the directory as fully initialised.
+	return out, id.save(cfg.Dir, box)
 }
 
 func readState(backup io.Reader) (*state.State, error) {
@@ -188,9 +191,10 @@ func restoredIdentity(cfg Config, deps Deps, root *seal.Root) (*identity, error)
 	return id, err
 }
 
-// restoredState applies the restore to s as an ordinary log entry, and returns the new state and
-// the restore record. It first adopts the newest protocol, because the only remaining coordinator
-// runs this version of choir.
+// restoredState takes the state s from a backup and applies a log entry that records the restore.
+// It returns the new state and the restore's audit record. It first switches the state to the
+// newest protocol version. This is safe because the restored federation has only one coordinator,
+// which runs this version of choir.
 func restoredState(
 	s *state.State, id *identity, root *seal.Root, number uint64, time int64,
 ) (*state.State, *audit.Restored, error) {

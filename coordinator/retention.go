@@ -16,17 +16,17 @@ import (
 
 const (
 	sweepInterval = 5 * time.Second // how often a coordinator scans for unused blobs
-	// obsoleteBlobGrace is how long a blob must be unused before it is deleted. The delay is needed
-	// because a pending command may reference the same content again. A command is pending for at
-	// most cluster.CommitTimeout.
+	// obsoleteBlobGrace is how long a blob must have been unused before it is deleted. The delay
+	// protects against a Raft command that refers to the same blob but has not been committed yet.
+	// Committing takes at most cluster.CommitTimeout.
 	obsoleteBlobGrace = cluster.CommitTimeout + 15*time.Second
 	// orphanBlobAge is the age at which a blob that no log entry references is deleted. A younger
 	// blob may belong to a release that is still being evaluated.
 	orphanBlobAge = time.Hour
 )
 
-// obsoleteBlobs tracks blobs that only finished rounds needed, and the time at which each blob
-// became obsolete.
+// obsoleteBlobs tracks the blobs that are waiting to be deleted, such as those of finished rounds.
+// It records when each blob stopped being needed.
 type obsoleteBlobs struct {
 	mu    sync.Mutex // guards the fields below
 	since map[state.Digest]time.Time
@@ -102,18 +102,22 @@ func (u *blobKeeper) collectGarbage(ctx context.Context) {
 				"job", legacyJob, "cure", "choir job keep "+legacyJob+" --models 8")
 		}
 		lastReported = legacyJob
-		// Scan less often if the scan is slow, as it is for a directory with many files.
+		// Pause for 50 times as long as the scan took, but at least for sweepInterval. This limits
+		// the load if the directory has many files.
 		pause.For(ctx, max(sweepInterval, 50*time.Since(began)))
 	}
 }
 
 // sweepBlobs deletes blobs that have been unused for long enough.
 //
-// If a job has no retention limit, sweepBlobs cannot determine which batches belong to that job. It
-// then returns the job's name and deletes only recalled models and the secrets of erasure orders.
+// A job from an older version of choir may be set to keep all its files. sweepBlobs cannot tell
+// which batches belong to such a job, so it deletes almost nothing: only recalled models and the
+// customer IDs of erasure orders. It then returns that job's name.
 func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 	u.blobs.ForgetOlder(obsoleteBlobGrace)
-	if !u.freshness.hasChecked() { // the log is still being replayed
+	// Delete nothing while the Raft log may still be replaying after startup. The state could be
+	// incomplete, so blobs that are in use might look unused.
+	if !u.freshness.hasChecked() {
 		return "", nil
 	}
 	s := u.replica.State()
@@ -131,11 +135,13 @@ func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 			}
 		}
 	}
-	// how far a simulated clock is ahead of the real time of file timestamps
+	// File timestamps use real time, but u.now may be a simulated clock that runs ahead. Measure
+	// the offset, so that it can be subtracted from the age of each file.
 	ahead := time.Until(u.now())
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
-		// Training from scratch may reproduce a blob of a past round before any log entry
-		// references it, so recently stored blobs are kept.
+		// Never delete a blob that was stored recently, even if it is marked as obsolete. A job
+		// that trains from scratch can produce exactly the same blob as an earlier round, and the
+		// log entry that refers to it may not be committed yet.
 		switch recent := u.blobs.StoredWithin(id, obsoleteBlobGrace); {
 		case needed[id]:
 			u.obsolete.forget(id)
@@ -178,9 +184,9 @@ func (u *blobKeeper) removeRecalled(s *state.State) (failed error) {
 	return failed
 }
 
-// neededBlobs returns the blobs that must be kept: those listed by liveBlobs and idleBlobs, and the
-// models that jobs retain. If a job predates retention limits and therefore keeps everything, it
-// returns that job's name instead.
+// neededBlobs returns the blobs that must not be deleted: those listed by liveBlobs and idleBlobs,
+// and the past models that each job is set to keep. A job from an older version of choir may be set
+// to keep everything. If there is such a job, neededBlobs returns only its name.
 func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string) {
 	needed = map[state.Digest]bool{}
 	for _, j := range s.Jobs {
@@ -202,13 +208,13 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string
 	return needed, ""
 }
 
-// idleBlobs returns the blobs of a job that should be kept but are not listed by liveBlobs, because
-// they may be missing:
+// idleBlobs returns the blobs of a job that are worth keeping but are allowed to be missing. They
+// are therefore not part of liveBlobs. There are two kinds:
 //
-//   - Its public datasets and evaluated variants, which it needs if it is resumed, approved or
-//     continued. Older versions of choir may already have deleted them.
-//   - The differences from which nodes update their approximate copy of the model (the shadow
-//     model). A node that cannot get them fetches the whole shadow model.
+//   - The job's public datasets and evaluated variants. The job needs them if it is resumed,
+//     approved or continued, but older versions of choir may already have deleted them.
+//   - The differences with which nodes update their approximate copy of the model (the shadow
+//     model). If a difference is missing, a node downloads the whole shadow model instead.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
 	ids = j.Shadow.Blobs()
 	for _, spec := range j.Specs() {

@@ -12,9 +12,9 @@ import (
 
 const rosterRetry = time.Second
 
-// runRosterSigning collects the voters' signatures for the roster whenever it changes. Nodes accept
-// a roster that a majority has signed. Collection continues until all voters have signed, because a
-// node may know only some of them.
+// runRosterSigning collects the coordinators' signatures for the roster whenever it changes. Nodes
+// accept a roster once a majority has signed it. Collection nevertheless continues until every
+// coordinator has signed, because a node with an old roster may recognise only some of the signers.
 func (c *Coordinator) runRosterSigning(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
@@ -39,7 +39,9 @@ func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed 
 	r := s.PresentRoster()
 	signatures := map[string][]byte{}
 	if n := len(s.RosterChain); n > 0 {
-		for _, sig := range s.RosterChain[n-1].Roster.Signatures { // includes voters that are down
+		// Start with the signatures that are already in the Raft log. They are available even if
+		// their signers are currently down.
+		for _, sig := range s.RosterChain[n-1].Roster.Signatures {
 			signatures[sig.Signer] = sig.Signature
 		}
 	}

@@ -24,8 +24,9 @@ const (
 	resignRetry = 100 * time.Millisecond
 )
 
-// signChain commits this coordinator's signature for each roster that lists it. The signatures then
-// remain available to offline nodes even after this coordinator is gone.
+// signChain signs every version of the roster that lists this coordinator, and commits the
+// signatures to the Raft log. A node that was offline for a long time needs them to verify the
+// roster changes that it missed, even if this coordinator no longer exists by then.
 func (c *Coordinator) signChain(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
@@ -38,7 +39,9 @@ func (c *Coordinator) signChain(ctx context.Context) {
 			}
 			continue
 		}
-		if !c.usesAgreedCertificates(s) { // nodes expect the roster's certificates in handshakes
+		// Do not sign until this coordinator has installed the certificates that the roster lists
+		// for it. Nodes that accept the roster expect those certificates in TLS handshakes.
+		if !c.usesAgreedCertificates(s) {
 			pause.For(ctx, resignRetry)
 			continue
 		}
@@ -53,7 +56,8 @@ func (c *Coordinator) signChain(ctx context.Context) {
 	}
 }
 
-// unsignedRoster returns the oldest roster in the chain that lacks this coordinator's signature.
+// unsignedRoster returns the oldest version of the roster that lists this coordinator but lacks its
+// signature. The second result is false if there is none.
 func (c *Coordinator) unsignedRoster(s *state.State) (audit.Roster, bool) {
 	for _, l := range s.RosterChain {
 		if l.Roster.SignatureOf(c.cfg.Name) == nil && l.Roster.Lists(c.cfg.Name, c.publicKey()) {
@@ -67,9 +71,9 @@ func (c *Coordinator) publicKey() ed25519.PublicKey {
 	return c.certificates.Load().key().Public().(ed25519.PublicKey)
 }
 
-// resign returns this coordinator's signed consent to its own removal. It returns nil until the
-// coordinator has signed every roster in the chain, because a removed coordinator can no longer
-// sign them.
+// resign returns this coordinator's signed consent to its own removal. It returns nil while any
+// version of the roster still lacks this coordinator's signature, because the signature could not
+// be added after the removal.
 func (c *Coordinator) resign(s *state.State) []byte {
 	if _, owes := c.unsignedRoster(s); owes {
 		return nil
@@ -77,9 +81,11 @@ func (c *Coordinator) resign(s *state.State) []byte {
 	return s.PresentRoster().Resign(c.certificates.Load().key())
 }
 
-// resignation requests a coordinator's signed consent to its removal. Nodes accept a new roster
-// only if a majority of their current roster has signed. A removal without consent is therefore
-// allowed only if the remaining coordinators form such a majority.
+// resignation asks a coordinator that is about to be removed for its signed consent.
+//
+// Nodes accept a new roster only if a majority of the coordinators on their old roster has signed
+// it, and the consent counts towards that majority. If the coordinator gives no consent,
+// resignation returns an error unless the remaining coordinators form such a majority on their own.
 func (c operatorsService) resignation(
 	ctx context.Context, s *state.State, leaving string,
 ) ([]byte, error) {
@@ -130,8 +136,9 @@ type rostersService struct {
 	*Coordinator
 }
 
-// CatchUp returns this coordinator's signed time, and the chain of rosters from the node's version
-// to the current one.
+// CatchUp returns this coordinator's current time, signed so that a node can check its clock. It
+// also returns every roster that is newer than the node's, so that the node can verify each change
+// in turn.
 func (c rostersService) CatchUp(
 	_ context.Context, req *choirv1.CatchUpRequest,
 ) (*choirv1.CatchUpReply, error) {

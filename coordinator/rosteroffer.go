@@ -9,8 +9,12 @@ import (
 )
 
 const (
-	eagerOffers   = 4                // immediate offers of one roster, in case a reply is lost
-	offerInterval = 30 * time.Minute // minimum time between later offers
+	// eagerOffers is how many times a new roster is sent without delay to a node with an older
+	// protocol. It is sent more than once because a reply may be lost.
+	eagerOffers = 4
+	// offerInterval is the minimum time before the roster is sent to such a node again, once it has
+	// been sent eagerOffers times.
+	offerInterval = 30 * time.Minute
 )
 
 // offerRoster adds the current time to a poll reply, and also the roster if the node has an older
@@ -27,11 +31,14 @@ func (c nodesService) offerRoster(
 		reply.Roster = r.encoded
 		return true
 	}
-	// Older nodes cannot request the roster chain, and they poll again immediately after rejecting
-	// a roster. Offers to them are therefore rate-limited.
+	// This node uses an older protocol and cannot request the roster versions that it missed, so it
+	// may reject the newest one. It would then poll again immediately, in an endless loop. To
+	// prevent that, limit how often it is sent a roster.
 	switch count, due := c.rosterOffers.next(node, req.Roster, r, now); {
 	case !due:
-		reply.Releases = nil // the node cannot verify releases with its old roster
+		// The node still has an outdated roster and could not verify new releases, so announce
+		// none.
+		reply.Releases = nil
 	case count%2 == 0 && req.Roster > 0:
 		reply.Roster = c.rosterAfter(req.Roster, r)
 	default:
@@ -40,9 +47,10 @@ func (c nodesService) offerRoster(
 	return len(reply.Roster) > 0
 }
 
-// rosterAfter returns the next roster to offer to a node that holds the given roster version. This
-// is the first newer roster that a majority of the coordinators listed in it has signed. It falls
-// back to the current roster.
+// rosterAfter returns an intermediate roster for a node that may be too far behind to accept the
+// current one. The held argument is the node's roster version. The result is the oldest newer
+// roster that a majority of its own coordinators has signed. If there is none, it is the current
+// roster.
 func (c nodesService) rosterAfter(held uint64, present *signedRoster) []byte {
 	for _, l := range c.replica.State().RosterChain {
 		if r := l.Roster; held < r.Version && r.Version < present.Version && r.SignedByMajorityOf(r) {
@@ -52,7 +60,8 @@ func (c nodesService) rosterAfter(held uint64, present *signedRoster) []byte {
 	return present.encoded
 }
 
-// rosterOffers records the last roster offer to each node that uses an older protocol.
+// rosterOffers limits how often a new roster is sent to nodes that use an older protocol. It
+// records when and how many times each node was sent the roster.
 type rosterOffers struct {
 	mu     sync.Mutex // guards the fields below
 	roster *signedRoster
@@ -60,13 +69,13 @@ type rosterOffers struct {
 }
 
 type rosterOffer struct {
-	held  uint64 // the node's roster version at the time of the offer
+	held  uint64 // roster version that the node had when it was last sent a roster
 	count int
 	at    time.Time
 }
 
-// next reports whether another offer is due, and records the offer if so. It also returns the
-// number of offers so far.
+// next reports whether roster r may be sent to the node again now. If so, it records that the
+// roster was sent. It also returns how many times a roster has been sent to the node so far.
 func (o *rosterOffers) next(
 	node string, held uint64, r *signedRoster, now time.Time,
 ) (count int, due bool) {

@@ -38,7 +38,8 @@ func (c *Coordinator) openRounds() error {
 
 // roundsConfig returns the configuration for package rounds.
 func (c *Coordinator) roundsConfig() rounds.Config {
-	memory, _ := c.cfg.memoryBytes() // the configuration has already been validated
+	// This cannot fail, because the configuration has already been validated.
+	memory, _ := c.cfg.memoryBytes()
 	return rounds.Config{
 		Log: c.deps.Log, Now: c.deps.Now, BatchUpdates: c.cfg.BatchUpdates, BatchDelay: c.cfg.BatchDelay,
 		Algorithm: c.deps.Algorithm, Available: c.deps.Available, Trusted: c.deps.Trusted,

@@ -20,8 +20,9 @@ type runMetrics struct {
 	failed, overdue, age *prometheus.Desc
 
 	mu sync.Mutex // guards due
-	// The due map records when this coordinator first saw that each job was due. It is used until a
-	// job's first run has ended.
+	// The due map holds the time at which each recurring job's run was due, in Unix milliseconds.
+	// The state has no such time during a job's first run. The time at which this collector first
+	// saw the job is then used instead.
 	due map[string]int64
 }
 

@@ -9,9 +9,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addSchemaFit adds to out the nodes whose data differs strongly from the job's statistics, with
-// notes about those nodes and about data that the job's schema does not cover. It queries all
-// coordinators for the reports of all nodes.
+// addSchemaFit adds data validation results to a job's status. It lists the nodes whose data
+// differs strongly from the job's statistics. It also adds notes about these nodes, and about data
+// that the job's schema does not cover. To do so, it queries all coordinators for the reports of
+// all nodes.
 func (c *Coordinator) addSchemaFit(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {

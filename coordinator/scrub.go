@@ -13,15 +13,15 @@ import (
 
 const (
 	scrubInterval = 24 * time.Hour        // how often each blob that is in use is verified
-	minScrubPause = 10 * time.Millisecond // minimum pause after each blob
+	minScrubPause = 10 * time.Millisecond // minimum pause between verifying one blob and the next
 )
 
 // readTimes tracks which blobs are due to be verified again.
 type readTimes map[state.Digest]time.Time // time of each blob's last verification
 
-// due returns those of the given blobs that have not been verified within scrubInterval. A blob
-// that is new since the last call was just written, so it is not due. Blobs that are no longer in
-// the list are dropped from the map.
+// due returns the blobs in live whose last verification is at least scrubInterval ago. On the first
+// call, it returns all of them. A blob that first appears in a later call has just been written, so
+// it is treated as verified. due also drops the entries of blobs that are no longer in live.
 func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest) {
 	next := readTimes{}
 	for _, id := range live {
@@ -29,7 +29,9 @@ func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest)
 		if !known && *r != nil {
 			at = now
 		}
-		if age := now.Sub(at); age >= scrubInterval || age < 0 { // age < 0 if the clock was set back
+		// The age is negative if the clock was set back. The true age is then unknown, so verify
+		// the blob.
+		if age := now.Sub(at); age >= scrubInterval || age < 0 {
 			out = append(out, id)
 			at = now
 		}
@@ -53,7 +55,9 @@ func (u *blobKeeper) scrub(ctx context.Context) {
 			size, err := u.blobs.Inspect(id)
 			if err != nil {
 				if err := u.blobs.Repair(ctx, id); err != nil && ctx.Err() == nil {
-					u.warnMissing(fmt.Errorf("%s: %w", describeBlob(s, id), err)) // the repair loop retries
+					// Only log the failure. A separate background loop tries again to fetch missing
+					// blobs.
+					u.warnMissing(fmt.Errorf("%s: %w", describeBlob(s, id), err))
 				}
 			}
 			pause.For(ctx,
@@ -103,9 +107,10 @@ func (d *damageLog) summary() string {
 // scrubRetry is the retry delay after a failed repair of the Raft log.
 const scrubRetry = 10 * time.Minute
 
-// scrubLog verifies the Raft log and snapshots once a day. It does not do so at startup, when they
-// have just been read. A single damaged entry would prevent this coordinator from restarting, so
-// damage should be found while the other coordinators are running.
+// scrubLog checks the Raft log and snapshots on disk for corruption once a day. It skips the check
+// at startup, because they have just been read then. A single damaged entry would prevent this
+// coordinator from restarting, so it is best found and repaired while the other coordinators are
+// running.
 func (c *Coordinator) scrubLog(ctx context.Context) {
 	last := c.deps.Now()
 	for ctx.Err() == nil {

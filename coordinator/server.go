@@ -92,9 +92,11 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 	return context.WithValue(ctx, identityKey{}, id), nil
 }
 
-// admitReplayed is like admit but returns a gRPC status error. While the log is being replayed, the
-// state may not list all nodes and officers yet, so admitReplayed waits for the replay before
-// rejecting one. If the wait fails, it returns Unavailable, and the client tries another
+// admitReplayed is like admit but returns a gRPC status error.
+//
+// Just after startup, the Raft log is still being replayed, so a valid node or officer may be
+// missing from the state. admitReplayed therefore waits for the replay to finish before it rejects
+// such a caller. If the wait fails, it returns Unavailable, which makes the client try another
 // coordinator.
 func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error {
 	early := c.mayBeUnapplied(id)
@@ -111,8 +113,9 @@ func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error
 	return nil
 }
 
-// mayBeUnapplied reports whether id is a node or an officer that may be missing from the state only
-// because the log has not been replayed yet.
+// mayBeUnapplied reports whether it is too early to reject id as unknown. That is the case for a
+// node or an officer while this coordinator is still replaying the Raft log after startup, because
+// the state may not list them yet.
 func (c *Coordinator) mayBeUnapplied(id seal.Identity) bool {
 	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) &&
 		c.freshness.firstFreshState() == nil
@@ -156,8 +159,9 @@ func (c *Coordinator) authoriseStream(
 	return next(srv, c.countStream(&identifiedStream{ss, ctx}))
 }
 
-// requireFresh rejects a call if the response could be out of date. It then checks the caller's
-// membership again, because the entries that were just applied may have revoked it.
+// requireFresh rejects a call if this coordinator's state may be too far out of date for the
+// method. The check may wait for new log entries to be applied. These entries could revoke the
+// caller, so requireFresh then checks the caller's membership again.
 func (c *Coordinator) requireFresh(ctx context.Context, method string) error {
 	if err := c.freshness.require(ctx, calls[method].fresh); err != nil {
 		return err
@@ -198,8 +202,8 @@ func rpcError(doing string, err error) error {
 		code = codes.InvalidArgument
 	}
 	if errors.Is(err, state.ErrState) || strings.HasPrefix(err.Error(), doing) {
-		// The error already names the action. If it also gives a reason, the generic text of
-		// ErrState is redundant.
+		// This error already names the failed action, so add no prefix. If a specific reason
+		// follows the generic text of ErrState, remove the generic text.
 		return status.Error(code, strings.Replace(err.Error(), state.ErrState.Error()+": ", "", 1))
 	}
 	return status.Errorf(code, "%s: %v", doing, err)

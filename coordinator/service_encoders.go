@@ -66,8 +66,9 @@ func (c encodersService) take(
 	return nil
 }
 
-// encoderError converts err to a gRPC error. The code is Unavailable, so that the client tries
-// another coordinator, unless the encoder itself is invalid.
+// encoderError converts an error from storing a text encoder to a gRPC error. The code is
+// InvalidArgument if the encoder is invalid. Otherwise it is Unavailable, which makes the client
+// try another coordinator.
 func encoderError(doing string, err error) error {
 	if errors.Is(err, rounds.ErrEncoder) {
 		return status.Errorf(codes.InvalidArgument, "%s: %v", doing, err)

@@ -59,9 +59,11 @@ func (c enrolmentService) Enrol(
 }
 
 // dryRun applies an enrolment or a join request to a copy of the state, and reports whether the
-// request would change anything. These callers have no certificate yet, so a request that would be
-// rejected or have no effect must not consume a log entry. dryRun waits briefly for an unknown
-// token, because another coordinator may have just created it.
+// request would change anything. Anyone can send these requests without a certificate. The dry run
+// prevents them from filling the Raft log with entries that are rejected or have no effect.
+//
+// If the request's token is unknown, dryRun first waits briefly, because the token may just have
+// been created on another coordinator.
 func (c enrolmentService) dryRun(
 	ctx context.Context, token string, cmd *choirv1.Command,
 ) (isNew bool, err error) {
@@ -73,7 +75,9 @@ func (c enrolmentService) dryRun(
 	defer cancel()
 	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Tokens[token]; return ok })
 	if err != nil {
-		if staleErr := c.freshness.ready(); staleErr != nil { // other coordinators may have the token
+		// The token is unknown here, but this coordinator may be out of date. Report that instead
+		// of rejecting the token, because other coordinators may have it.
+		if staleErr := c.freshness.ready(); staleErr != nil {
 			return false, staleErr
 		}
 		s = c.replica.State()
@@ -110,7 +114,9 @@ func (c enrolmentService) Join(
 	if err != nil {
 		return nil, rpcError("join", err)
 	}
-	if isNew { // a repeated request is not written to the log again
+	// A joining coordinator repeats its request until it is approved. Write only the first request
+	// to the Raft log.
+	if isNew {
 		done, err := c.acquireEnrolmentSlot(ctx)
 		if err != nil {
 			return nil, err
@@ -142,8 +148,8 @@ func (c enrolmentService) Renew(
 	switch at := time.UnixMilli(req.TimeMs); {
 	case !ok || n.Revoked ||
 		!seal.VerifyRenewal(n.Key, s.Cluster, req.Name, req.TimeMs, req.Signature):
-		// All three cases return the same error, so that a caller without the key cannot discover
-		// node names.
+		// Return the same error for an unknown node, a revoked node and a wrong signature.
+		// Otherwise a caller without the node's key could find out which node names exist.
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"renew: node %q is not enrolled with this key, or was revoked", req.Name)
 	case at.Before(now.Add(-renewSkew)) || at.After(now.Add(renewSkew)):
@@ -178,8 +184,8 @@ func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Tim
 			"node again with a new token",
 			req.Name, leaf.NotAfter.UTC().Format(time.DateTime))
 	}
-	// A certificate from a retired root is accepted too, because the request was signed with the
-	// enrolled key.
+	// Accept the old certificate even if its root key has since been retired. This is safe because
+	// Renew has already verified that the node's enrolled key signed the request.
 	id, err := c.roots().VerifyChain(req.Chain, clampToValidity(leaf, now))
 	if err != nil {
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)

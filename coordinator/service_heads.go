@@ -14,16 +14,24 @@ import (
 )
 
 const (
-	headMaxAge  = time.Minute // how long a signed head is cached and served as the newest
-	maxPrefixes = 2           // log sizes per request: one for the node's head, one for a proof's head
+	// headMaxAge is how long a cached log head may be returned to nodes that ask for the newest
+	// one, even though the audit log has grown.
+	headMaxAge = time.Minute
+	// maxPrefixes is the maximum number of consistency proofs that a node may request in one call.
+	// It needs one for the log head that it has stored, and one for the log head in a proof that it
+	// has just received.
+	maxPrefixes = 2
 )
 
-// headsService gives nodes consistency proofs, which show that the audit log extends the log heads
-// that they hold.
+// headsService lets nodes verify that the audit log has not been rewritten. It provides Merkle
+// consistency proofs, which show that the current log is an extension of the log that a node saw
+// earlier.
 type headsService struct {
 	choirv1.UnimplementedHeadsServer
 	*Coordinator
-	turn chan *cachedHead // acts as a lock: take the value before collecting signatures
+	// The turn channel holds the cached log head and also serves as its lock. Receive the value
+	// before collecting signatures, and send it back afterwards.
+	turn chan *cachedHead
 }
 
 // cachedHead is the last log head that was signed in response to a node's request.
@@ -31,7 +39,7 @@ type cachedHead struct {
 	audit.Head
 	roster uint64    // roster version under which a majority signed the head
 	tried  time.Time // time of the last attempt to collect signatures
-	err    error     // error of that attempt
+	err    error     // error from the last attempt to collect signatures, or nil
 }
 
 func newHeadsService(c *Coordinator) headsService {
@@ -40,8 +48,9 @@ func newHeadsService(c *Coordinator) headsService {
 	return s
 }
 
-// Prove returns a log head that a majority has signed, with a consistency proof for each requested
-// log size that the head covers.
+// Prove returns a log head that a majority of the coordinators has signed. The request lists sizes
+// that the audit log had earlier. For each size up to that of the head, Prove adds a proof that the
+// log has only been appended to since.
 func (c headsService) Prove(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*choirv1.ProveHeadReply, error) {
@@ -55,7 +64,9 @@ func (c headsService) Prove(
 		return nil, status.Errorf(codes.Unavailable, "prove head: %v", err)
 	}
 	reply, sizes := &choirv1.ProveHeadReply{Head: h.Encode(), Protocol: s.Speaks()}, req.Sizes
-	record, _ := audit.Decode(s.Restored.Record) // decoding fails if there was no restore
+	// If the federation was never restored from a backup, the record is empty and decoding fails.
+	// The error is ignored, because the check below handles that case.
+	record, _ := audit.Decode(s.Restored.Record)
 	if r, ok := record.(*audit.Restored); ok && r.Number > req.Restore {
 		reply.Restored, sizes = s.Restored.Record, append(slices.Clip(sizes), r.Records)
 	}
@@ -76,9 +87,12 @@ func (c headsService) Prove(
 	return reply, nil
 }
 
-// coveringHead returns a signed log head that covers as many of the requested log sizes as the
-// local log allows. It also returns a state whose audit log contains all records up to that head.
-// If no majority signs a new head, it returns an older one, provided that it is large enough.
+// coveringHead returns a log head that a majority of the coordinators has signed. The head is at
+// least as large as every size in the request, or as large as the local audit log if that is
+// shorter. If signatures for a new head cannot be collected, a cached head is returned, provided
+// that it is large enough.
+//
+// coveringHead also returns a state whose audit log contains all records up to the head.
 func (c headsService) coveringHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*state.State, audit.Head, error) {
@@ -90,7 +104,9 @@ func (c headsService) coveringHead(
 		return nil, audit.Head{}, ctx.Err()
 	}
 	attested := c.attester.latest.Load()
-	s := c.replica.State() // read after the signed heads, so that its log is at least as long
+	// Read the state only after loading the signed log heads above. This order ensures that the
+	// state's audit log contains every record that those heads cover.
+	s := c.replica.State()
 	if held.roster != s.RosterVersion() {
 		*held = cachedHead{roster: s.RosterVersion()}
 	}
@@ -101,7 +117,8 @@ func (c headsService) coveringHead(
 	age := time.Since(held.tried)
 	stale := req.Newest && held.Size < s.Log.Size() && age >= headMaxAge
 	if stale || held.Size < need && (held.err == nil || age >= attestRetry) {
-		// Other nodes are waiting for this result, so a caller that disconnects must not cancel it.
+		// The signed head is cached and shared with other nodes' calls. Keep collecting signatures
+		// even if this caller disconnects.
 		h, err := c.attester.signedHead(context.WithoutCancel(ctx), s, s.Majority())
 		held.tried, held.err = time.Now(), err
 		if err == nil {

@@ -56,9 +56,10 @@ func (c *lineageService) Learnt(
 	return reply, nil
 }
 
-// keptContributions returns a node's last contribution to any model that job j retains. The result
-// is keyed by the job in which the contribution was made. A model that an operator has uploaded is
-// omitted once it has become a release.
+// keptContributions finds how a node has contributed to the models that are still stored for job j.
+// Such a model may derive from the models of other jobs, so the result maps each job's name to the
+// node's last contribution in that job. It skips recalled models. It also skips an uploaded model
+// that has become a release, because releases are reported separately.
 func keptContributions(
 	contributed audit.Taught, s *state.State, j *state.Job,
 ) map[string]audit.Contribution {

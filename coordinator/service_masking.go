@@ -23,8 +23,9 @@ type maskingService struct {
 	*Coordinator
 }
 
-// Exchange forwards a node's message to the leader, and forwards it again whenever the leader
-// changes. It blocks until the round has completed the step to which the message belongs.
+// Exchange handles a node's message for one step of secure aggregation, such as its keys or secret
+// shares. It forwards the message to the leader, and forwards it again whenever the leader changes.
+// It blocks until the round has completed that step or the requested wait time has passed.
 func (c maskingService) Exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
@@ -32,7 +33,10 @@ func (c maskingService) Exchange(
 		return nil, err
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
-	if !req.Ahead { // a call that waits between rounds must not make a node count as available
+	// Treat the node as online for the duration of this call. Calls that prepare the next round in
+	// advance (Ahead) are exempt. They stay open between rounds, so they do not show that the node
+	// can accept a task.
+	if !req.Ahead {
 		defer c.presence.BeginExchange(e.node)()
 	}
 	due := time.NewTimer(
@@ -74,13 +78,15 @@ type exchange struct {
 	*Coordinator
 	node string
 	req  *choirv1.ExchangeRequest
-	// delivered is closed when the leader that received the message is gone. It is nil until the
-	// message has been delivered.
+	// The delivered channel is nil until the node's message has reached the leader. It is closed
+	// when that coordinator stops being the leader, which means that the message must be sent
+	// again.
 	delivered <-chan struct{}
 }
 
-// advance returns the reply if it is ready. Otherwise it delivers the message to the current
-// leader. If delivery fails, the returned channel fires when it is time to retry.
+// advance returns the reply to an Exchange call if the reply is ready. Otherwise it sends the
+// node's message to the current leader, unless that leader already has it. If sending fails, the
+// returned channel fires when it is time to retry.
 func (e *exchange) advance(
 	ctx context.Context, s *state.State, reign context.Context,
 ) (reply *choirv1.ExchangeReply, again <-chan time.Time, err error) {
@@ -91,7 +97,9 @@ func (e *exchange) advance(
 			reply = &choirv1.ExchangeReply{Step: e.req.Step, Over: true,
 				Reason: "the attempt no longer exists"}
 		}
-		return reply, nil, nil // reply is nil if this replica is merely lagging behind
+		// If reply is still nil, this replica has probably not applied the opening of the attempt
+		// yet. The caller then waits for the state to change.
+		return reply, nil, nil
 	}
 	r, req := rounds.Adopter(s.Jobs[key.Job], r, e.req)
 	reply, err = e.rounds.Reply(ctx, s, r, e.node, req)
@@ -121,7 +129,8 @@ type relaysService struct {
 	*Coordinator
 }
 
-// Relay stores a node's message in the leader's memory.
+// Relay runs on the leader. It receives a node's secure aggregation message that another
+// coordinator has forwarded, and keeps the message in memory.
 func (c relaysService) Relay(
 	ctx context.Context, req *choirv1.RelayRequest,
 ) (*choirv1.RelayReply, error) {

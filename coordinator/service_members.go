@@ -99,7 +99,9 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	token.Officers = s.OfficerKeys()
 	hash, uses := token.SecretHash(), req.Uses
 	if uses == 1 {
-		uses = 0 // equivalent to 1, and older coordinators understand it
+		// Store a single-use token with Uses set to 0. That has the same meaning as 1, and older
+		// coordinators can read it.
+		uses = 0
 	}
 	err = c.proposer.Commit(ctx,
 		&choirv1.Command{Body: &choirv1.Command_CreateToken{CreateToken: &choirv1.CreateToken{
@@ -143,7 +145,8 @@ func (c operatorsService) RevokeToken(
 	case !ok:
 		return nil, status.Errorf(codes.NotFound, "token %q does not exist", req.Id)
 	case !token.Revoked && token.Node != "" && s.Joins[token.Node].Token != req.Id:
-		// The token has already admitted its member, which must be revoked separately.
+		// The token has already been used, so revoking it would achieve nothing. The operator must
+		// revoke the node or remove the coordinator that used it.
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"token %s has already been used by %s %s, so revoking it would have no effect",
 			req.Id, token.Role, token.Node)
@@ -227,9 +230,9 @@ func (c operatorsService) ListJoins(
 	return reply, nil
 }
 
-// ApproveCoordinator approves a join request and makes the new coordinator a voter. The
-// authorisation comes from the root key's signature on the new certificates; the operator merely
-// submits them.
+// ApproveCoordinator approves a join request and adds the new coordinator to the Raft cluster.
+// Being an operator is not enough for this: the request must contain the new coordinator's
+// certificates, signed by the root key.
 func (c operatorsService) ApproveCoordinator(
 	ctx context.Context, req *choirv1.ApproveCoordinatorRequest,
 ) (*choirv1.ApproveCoordinatorReply, error) {
@@ -262,7 +265,8 @@ func (c operatorsService) RemoveCoordinator(
 		return nil, status.Errorf(codes.FailedPrecondition,
 			"remove coordinator %s: the last coordinator cannot be removed", req.Name)
 	}
-	if err := s.CheckRemoval(req.Name); err != nil { // check before requesting its consent
+	// Check that the removal is allowed before asking the coordinator to sign its consent.
+	if err := s.CheckRemoval(req.Name); err != nil {
 		return nil, rpcError("remove coordinator "+req.Name, err)
 	}
 	if err := c.checkRemainingQuorum(ctx, s, req.Name); err != nil {

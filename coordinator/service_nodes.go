@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// replicaLagTimeout is how long this replica waits to catch up when a node has already seen a
-	// newer state on another replica.
+	// replicaLagTimeout is how long a request waits for this coordinator to apply recent Raft
+	// entries. A node may refer to a round or token that another coordinator has already applied
+	// but this one has not.
 	replicaLagTimeout = 2 * time.Second
 )
 
@@ -71,8 +72,9 @@ func (c nodesService) GetBlob(req *choirv1.BlobRequest, stream choirv1.Nodes_Get
 	return c.streamPublic(req, stream)
 }
 
-// GetRelease returns a release and the proof that it was committed. If a majority does not sign in
-// time, it returns the release without the proof.
+// GetRelease returns a release, with a proof that the audit log contains it. The proof needs the
+// signatures of a majority of the coordinators. If they do not sign in time, GetRelease returns the
+// release without a proof.
 func (c nodesService) GetRelease(
 	ctx context.Context, req *choirv1.ReleaseRequest,
 ) (*choirv1.Release, error) {
@@ -83,7 +85,9 @@ func (c nodesService) GetRelease(
 	rel.Proof = c.proof(ctx, rel.Model, rel.Version)
 	if p, err := audit.DecodeProof(rel.Proof); err == nil && req.Head != nil && c.heads != nil {
 		req.Head.Sizes = append(req.Head.Sizes, p.Head.Size)
-		rel.Head, _ = c.heads.Prove(ctx, req.Head) // on failure, the node calls Prove itself
+		// Include the audit log's consistency proof to save the node a round trip. An error can be
+		// ignored, because the node then calls Prove itself.
+		rel.Head, _ = c.heads.Prove(ctx, req.Head)
 	}
 	return rel, nil
 }

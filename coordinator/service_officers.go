@@ -62,8 +62,9 @@ func (c officersService) Decide(
 	return &choirv1.DecideReply{}, nil
 }
 
-// requireOfficer commits Config.OfficerRequired to the replicated state, unless the state already
-// requires approval.
+// requireOfficer makes an officer's approval of jobs mandatory for the whole federation, by
+// committing this rule to the Raft log. It does nothing if Config.OfficerRequired is false or the
+// rule is already in force.
 func (c *Coordinator) requireOfficer(ctx context.Context) error {
 	if !c.cfg.OfficerRequired || c.replica.State().Policy.Required {
 		return nil
@@ -72,8 +73,9 @@ func (c *Coordinator) requireOfficer(ctx context.Context) error {
 		RequireOfficer: &choirv1.RequireOfficer{Coordinator: c.cfg.Name}}}, nil)
 }
 
-// announceOfficer waits until the protocol supports officers, and then retries requireOfficer until
-// it succeeds.
+// announceOfficer commits the rule that jobs need an officer's approval, if Config.OfficerRequired
+// is set. It waits until the federation's protocol version supports officers, and then retries
+// until the commit succeeds.
 func (c *Coordinator) announceOfficer(ctx context.Context) {
 	for c.cfg.OfficerRequired && ctx.Err() == nil {
 		_, err := c.replica.Wait(ctx,

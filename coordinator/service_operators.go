@@ -98,9 +98,10 @@ func (c operatorsService) GetBlob(
 	return c.streamPublic(req, stream)
 }
 
-// GetStatus returns this coordinator's view of the cluster. The call fails if no leader confirms
-// that the view is up to date. If req.Unconfirmed is set, it returns the unconfirmed view instead,
-// which names no leader if none was found.
+// GetStatus returns the status of the cluster as this coordinator sees it. It first asks the leader
+// to confirm that this coordinator is up to date, and fails if there is no confirmation. With
+// req.Unconfirmed, it returns the possibly outdated status instead of failing. The leader's name is
+// empty if no leader was found.
 func (c operatorsService) GetStatus(
 	ctx context.Context, req *choirv1.StatusRequest,
 ) (*choirv1.StatusReply, error) {
@@ -122,8 +123,9 @@ func (c operatorsService) GetStatus(
 		out.Unconfirmed, out.Unread = staleErr.Error(), c.replica.Unapplied()
 	}
 	if s.Cluster == "" {
-		// A coordinator that started without a majority knows only its own certificates and the
-		// Raft configuration.
+		// The state is still empty, as happens when this coordinator starts while most of the
+		// others are down. Build the status from its own certificates and the Raft configuration
+		// instead.
 		root := c.certificates.Load().root
 		out.Cluster, out.Root = root.Subject.CommonName, root.Raw
 		s = &state.State{Index: s.Index, Coordinators: c.replica.ConfiguredCoordinators()}
@@ -156,7 +158,8 @@ func (c *Coordinator) replicaStatuses(
 				protocol.Of(a.Protocol), a.Version, a.DiskBytes
 			r.Trouble = reasonpb.Trouble(a).String()
 			if !c.replica.HasVote(v.Name) {
-				r.State = "joining" // it has no vote yet, because it is still replicating the log
+				// This coordinator is new and is still copying the Raft log, so it has no vote yet.
+				r.State = "joining"
 			}
 		}
 		out = append(out, r)

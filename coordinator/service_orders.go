@@ -18,9 +18,11 @@ import (
 )
 
 const (
-	maxSecretBytes    = 4 << 10 // maximum size of an order's secret
+	maxSecretBytes    = 4 << 10 // maximum size of the customer ID in an erasure order
 	maxOrdersPerReply = 16      // maximum number of orders in one reply to a node
-	maxUnanswered     = 256     // maximum orders listed for a node, and confirmations per request
+	// maxUnanswered limits how many unconfirmed orders one reply lists for a node. It also limits
+	// how many confirmations a node may send in one request.
+	maxUnanswered = 256
 )
 
 // ordersService delivers erasure and recall orders from users to nodes, and collects the nodes'
@@ -30,8 +32,9 @@ type ordersService struct {
 	*Coordinator
 }
 
-// Give commits the caller's signed erasure or recall order. If the order has a secret (a customer
-// ID), Give first stores the secret as a blob on a majority of the coordinators.
+// Give commits an erasure or recall order that the caller has signed. An erasure order contains
+// only a digest of the customer ID. Give first stores the ID itself (req.Secret) as a blob on a
+// majority of the coordinators.
 func (c ordersService) Give(
 	ctx context.Context, req *choirv1.GiveOrderRequest,
 ) (*choirv1.GiveOrderReply, error) {
@@ -61,9 +64,9 @@ func (c ordersService) Give(
 	return &choirv1.GiveOrderReply{}, nil
 }
 
-// unrecordedWeights returns those weights digests of a release that are not in the log yet, as
-// happens just after an upgrade. They must be computed now, because the recall deletes the
-// release's files.
+// unrecordedWeights computes the digests of a recalled release's weights, if they are not in the
+// log yet. They can be missing just after an upgrade. This is the last chance to compute them,
+// because the recall deletes the release's files.
 func (c ordersService) unrecordedWeights(
 	ctx context.Context, recall *audit.Order,
 ) *choirv1.Weights {
@@ -115,9 +118,9 @@ func (c ordersService) List(
 	return reply, nil
 }
 
-// Sync accepts a node's confirmations and returns the orders that the node does not have yet, with
-// their proofs. A caller without a client certificate might be a revoked node, so it receives only
-// recall orders.
+// Sync accepts a node's confirmations of erasure and recall orders. It returns the orders that the
+// node does not have yet, each with a proof that the audit log contains it. A caller without a
+// client certificate might be a revoked node, so it receives only recall orders.
 func (c ordersService) Sync(
 	ctx context.Context, req *choirv1.SyncOrdersRequest,
 ) (*choirv1.SyncOrdersReply, error) {

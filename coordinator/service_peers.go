@@ -49,9 +49,10 @@ func (c peersService) Propose(
 	return nil, status.Errorf(codes.Unavailable, "propose: %v", err)
 }
 
-// checkProposal rejects a command in which one coordinator impersonates another: an epoch key that
-// the proposer has not signed, or a batch that the proposer did not sum. It ignores commands that
-// cannot be decoded, because state.Apply rejects those.
+// checkProposal prevents one coordinator from impersonating another. It rejects a command that
+// announces another coordinator's epoch key or an incorrectly signed one. It also rejects a batch
+// of updates that is attributed to another coordinator. It lets malformed commands pass, because
+// state.Apply rejects them.
 func checkProposal(who seal.Identity, cluster string, command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil {
@@ -75,8 +76,9 @@ func checkProposal(who seal.Identity, cluster string, command []byte) error {
 	return nil
 }
 
-// Presence returns this coordinator's status and the nodes that have recently contacted it. Fields
-// of the request select other reports.
+// Presence returns this coordinator's status and the nodes that have recently contacted it. The
+// request can also ask for other information, such as the progress of a masked round or the nodes'
+// health reports.
 func (c peersService) Presence(
 	_ context.Context, req *choirv1.PresenceRequest,
 ) (*choirv1.PresenceReply, error) {
@@ -94,7 +96,9 @@ func (c peersService) Presence(
 		reply.Conditions = c.presence.LocalConditions(req.Conditions)
 		return reply, nil
 	}
-	if req.Declined == nil && req.Job == "" { // skipped for the frequent calls made by rounds
+	// Add this coordinator's health and disk usage. Requests about a specific job do not need them,
+	// and are frequent during rounds.
+	if req.Declined == nil && req.Job == "" {
 		reply.Trouble, reply.TroubleCause = reasonpb.Encode(c.healthProblem())
 		reply.DiskBytes = c.diskUsage.get(c.deps.Now()).bytes
 	}
@@ -106,8 +110,8 @@ func (c peersService) Presence(
 		reply.Serving = c.canaries.Of(req.Canary, c.deps.Now())
 	}
 	if s.Cluster != "" && c.usesAgreedCertificates(s) {
-		// Sign only after installing the agreed certificates, because nodes that receive the roster
-		// expect its signers to present them.
+		// Sign the roster only once this coordinator has installed the certificates that the roster
+		// lists for it. Nodes that accept the roster expect those certificates in TLS handshakes.
 		r := s.PresentRoster()
 		reply.Roster, reply.RosterSignature = r.Version,
 			r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature

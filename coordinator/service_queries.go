@@ -32,7 +32,8 @@ func (c queriesService) Ask(
 		return nil, status.Errorf(codes.FailedPrecondition, "submit query: queries require protocol "+
 			"version %d, but the coordinators use protocol version %d; upgrade all coordinators",
 			protocol.Queries.Version(), s.Speaks())
-	case c.isSubmitted(req.Spec): // a retry after a lost reply
+	// The query already exists, so the client is retrying after a lost reply. Report success.
+	case c.isSubmitted(req.Spec):
 		return &choirv1.AskReply{}, nil
 	}
 	_, err := c.submit(ctx, &choirv1.SubmitJobRequest{Spec: req.Spec}, func() error { return nil })
@@ -53,8 +54,9 @@ func (c queriesService) isSubmitted(spec *choirv1.JobSpec) bool {
 // resultChunkBytes is the size of the chunks in which a query result is streamed.
 const resultChunkBytes = 256 << 10
 
-// GetAnswer streams a query's specification and result. An officer's halt or a new policy does not
-// interrupt an open round, so GetAnswer enforces them by withholding the result.
+// GetAnswer streams a query's specification and result. An officer may have halted the query, or
+// tightened the privacy policy, while its round was open. The round still finishes in that case, so
+// GetAnswer refuses to return the result.
 func (c queriesService) GetAnswer(
 	req *choirv1.GetAnswerRequest, stream choirv1.Queries_GetAnswerServer,
 ) error {

@@ -17,8 +17,9 @@ type restorationsService struct {
 	*Coordinator
 }
 
-// Restoration returns the root-signed record of the last restore. A node that knows only the lost
-// coordinators rejects the new coordinator until it has seen this record.
+// Restoration returns the record of the last time that the federation was restored from a backup.
+// The record is signed by the root key. A restore replaces all coordinators, so a running node
+// needs this record before it trusts the new coordinator.
 func (c restorationsService) Restoration(
 	_ context.Context, req *choirv1.RestorationRequest,
 ) (*choirv1.RestorationReply, error) {
@@ -33,8 +34,9 @@ func (c restorationsService) Restoration(
 	return &choirv1.RestorationReply{Record: restored.Record}, nil
 }
 
-// lostByRestore returns the number of the restore in which an attempt was lost, or 0 if the attempt
-// was not lost.
+// lostByRestore detects an attempt that no longer exists because the federation was restored from
+// an earlier backup. It returns the sequence number of that restore, or 0 if the attempt was not
+// lost in this way.
 func lostByRestore(s *state.State, key attempt.ID) uint64 {
 	j := s.Jobs[key.Job]
 	if s.Deleted[key.Job] || j.HasDropped(key.Round) || j.Find(key.Round, key.Number) != nil {
@@ -43,8 +45,8 @@ func lostByRestore(s *state.State, key attempt.ID) uint64 {
 	return s.LostIn(key.Number)
 }
 
-// lostOutcome returns a signed refusal if the update belongs to an attempt that was lost in a
-// restore. Otherwise it returns nil.
+// lostOutcome returns a signed refusal of a node's update if the update's attempt no longer exists
+// because the federation was restored from an earlier backup. Otherwise it returns nil.
 func (c nodesService) lostOutcome(
 	key attempt.ID, node string, update state.Digest,
 ) *choirv1.Outcome {

@@ -98,7 +98,8 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 		if err == nil && m.GetModel() == nil {
 			err = status.Error(codes.InvalidArgument, "push: a message contains no model data")
 		}
-		// only the first chunk has the total size
+		// Check that the model fits in memory before receiving all of it. Only the first chunk
+		// gives the total size.
 		if total := m.GetModel().GetTotal(); err == nil && total > 0 {
 			_, tooLarge = c.checkMemory(req.Spec, total)
 			err = tooLarge
@@ -131,13 +132,16 @@ func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) 
 	rel.Canary.Own = canary.Sum(reports, rel.Version)
 	rel.Canary.Before = canary.Sum(reports, rel.Canary.After)
 	r, _ := s.Release(rel.Model, rel.Version)
-	if !r.IsCanary() { // it was promoted in the meantime
+	// The canary was promoted while the reports were being collected, so there is nothing left to
+	// compare.
+	if !r.IsCanary() {
 		return canary.Verdict{}
 	}
 	nodes := c.nodeFacts(ctx, s)
 	if why := monitor.WhyNoCanaryCounts(s, r, nodes); why != "" {
-		// Hide the counts. Any that exist were reported before this restriction applied, or by
-		// older nodes.
+		// The nodes' serving metrics must not be shown for this canary, so keep only the number of
+		// nodes. Some metrics may have been reported anyway, either before the restriction applied
+		// or by older nodes.
 		rel.Canary.Own = &choirv1.ServingSum{Nodes: rel.Canary.Own.Nodes}
 		rel.Canary.Before = &choirv1.ServingSum{Nodes: rel.Canary.Before.Nodes}
 		rel.Canary.Objection = why + "; use --force to promote it anyway"

@@ -16,8 +16,9 @@ import (
 )
 
 // ListCertificates lists the root certificates, the coordinators' certificates, the officers' keys
-// and the revoked certificates. The original issuing certificates of the initial coordinators are
-// not in the state, so they are requested from those coordinators.
+// and the revoked certificates. Each coordinator also has an issuing certificate, with which it
+// signs node certificates. The state lacks the first issuing certificate of the federation's
+// initial coordinators, so ListCertificates asks those coordinators for it.
 func (c operatorsService) ListCertificates(
 	ctx context.Context, _ *choirv1.ListCertificatesRequest,
 ) (*choirv1.ListCertificatesReply, error) {
@@ -74,8 +75,8 @@ func leafOf(v state.Coordinator) []byte {
 	return v.Chain[0]
 }
 
-// issuerOf returns a coordinator's issuing certificate from the state, or else from the
-// coordinator's own reply.
+// issuerOf returns the certificate with which coordinator v signs node certificates. If the state
+// does not contain it, issuerOf takes it from v's status reply in answers.
 func issuerOf(v state.Coordinator, answers map[string]*choirv1.PresenceReply) []byte {
 	if len(v.Issuer) > 0 {
 		return v.Issuer
@@ -95,8 +96,8 @@ func expiresMS(certificates ...[]byte) (first int64) {
 	return first
 }
 
-// RotateRoot replaces the current root certificate. The authorisation comes from the signatures of
-// the root keys; the operator merely submits them.
+// RotateRoot replaces the federation's root certificate. Being an operator is not enough for this:
+// the request must carry the signatures of the root keys.
 func (c operatorsService) RotateRoot(
 	ctx context.Context, req *choirv1.RotateRootRequest,
 ) (*choirv1.RotateRootReply, error) {

@@ -15,15 +15,17 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// successionsService implements the RPC that a node calls after restoring rows from a backup, so
-// that the rows' privacy spending carries over.
+// successionsService implements the RPC that a node calls after it has restored rows from a backup.
+// The RPC ensures that the privacy budget already spent on these rows still counts, even if they
+// now belong to a different node.
 type successionsService struct {
 	choirv1.UnimplementedSuccessionsServer
 	*Coordinator
 }
 
-// Succeed records that the caller takes over another node's privacy budget account. It returns the
-// spending that the audit log shows for the restored rows.
+// Succeed records that the calling node has restored another node's rows, and therefore inherits
+// the privacy budget that the other node has spent. It returns that spending, according to the
+// audit log.
 func (c successionsService) Succeed(
 	ctx context.Context, req *choirv1.SucceedRequest,
 ) (*choirv1.SucceedReply, error) {
@@ -41,7 +43,9 @@ func (c successionsService) Succeed(
 	case s.Nodes[r.From].Key == nil || len(req.Key) > 0 && !bytes.Equal(req.Key, s.Nodes[r.From].Key):
 		return nil, status.Errorf(codes.NotFound, "node %.64q was never a member of this federation",
 			r.From)
-	case r.From != r.Node: // nothing to commit if a node only recovers its own lost ledger
+	// The rows have moved to a different node, so commit the transfer. A node that only recovers
+	// its own lost ledger needs no commit.
+	case r.From != r.Node:
 		if err := c.commitSuccession(ctx, r); err != nil {
 			return nil, err
 		}
@@ -74,9 +78,12 @@ func paidByJob(l audit.Ledger, nodes []string) map[string]protect.Spent {
 
 func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succeeded) error {
 	s := c.replica.State()
-	known, err := s.CheckSuccession(r) // check first, so that a rejection uses no Raft entry
-	// If the rows have spent no budget and the protocol version is too old to record the takeover,
-	// skip the commit instead of requiring an upgrade.
+	// Validate the transfer before proposing it, so that an invalid request adds no entry to the
+	// Raft log.
+	known, err := s.CheckSuccession(r)
+	// Commit the transfer unless it is already recorded. There is one exception: the federation's
+	// protocol may be too old to record transfers. If the rows have spent no budget, nothing is
+	// lost by skipping the commit, so no upgrade is demanded.
 	if err == nil && !known &&
 		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
 		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{
@@ -89,8 +96,9 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 	return nil
 }
 
-// checkNoOtherSpender handles a backup that does not name the node it came from. It returns an
-// error if any node other than the caller has spent privacy budget.
+// checkNoOtherSpender handles a node that restores a backup of unknown origin. The rows could have
+// come from any node, so they can be treated as unused only if no other node has spent privacy
+// budget. Otherwise checkNoOtherSpender returns an error.
 func checkNoOtherSpender(s *state.State, caller string) error {
 	for node := range s.Nodes {
 		if node != caller && s.Ledger.HasPaid(node) {

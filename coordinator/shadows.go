@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// streamChain sends the differences that update a node's shadow model to a later one, concatenated
-// into one blob. A shadow model is the approximation of the global model that nodes train from. The
-// blob is empty if no job has such a chain of differences.
+// streamChain updates a node's shadow model, the approximation of the global model that nodes train
+// from. It sends all differences between the node's version (req.Base) and the requested version
+// (req.Id), concatenated into one blob. The blob is empty if these differences are not available.
 func (c *Coordinator) streamChain(
 	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -42,7 +42,9 @@ func (c *Coordinator) streamChain(
 			next.Data, m = part.Data, &choirv1.BlobChunk{}
 			return send(next)
 		})
-		if err != nil && ctx.Err() == nil { // the node then fetches the whole shadow model
+		// A difference cannot be read. When the node receives this error, it downloads the whole
+		// model instead.
+		if err != nil && ctx.Err() == nil {
 			return status.Errorf(codes.DataLoss, "read model difference %v: %v", d.Blob, err)
 		} else if err != nil {
 			return status.FromContextError(ctx.Err()).Err()
@@ -52,8 +54,9 @@ func (c *Coordinator) streamChain(
 	return nil
 }
 
-// chainBetween returns the differences that lead from one shadow model to another (see
-// streamChain), and their total size.
+// chainBetween returns the differences that a node must apply, in order, to turn one version of its
+// approximate (shadow) model into another. It also returns their total size. The list is nil if no
+// job has these differences.
 func chainBetween(s *state.State, from, to state.Digest) (chain []state.Difference, bytes uint64) {
 	for _, j := range s.Jobs {
 		if chain = j.Shadow.Between(from, to); chain != nil {
@@ -66,8 +69,9 @@ func chainBetween(s *state.State, from, to state.Digest) (chain []state.Differen
 	return chain, bytes
 }
 
-// droppedShadows compares two versions of a job. It returns the blobs of the shadow model and its
-// differences (see streamChain) that only the earlier version references.
+// droppedShadows returns the blobs that a job stopped using when its state changed from was to now.
+// It covers only the approximate (shadow) model that nodes train from, and the differences with
+// which they update it.
 func droppedShadows(was, now *state.Job) []state.Digest {
 	if was.Shadow.Blob == now.Shadow.Blob {
 		return nil

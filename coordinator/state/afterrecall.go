@@ -8,8 +8,9 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// A recall does not modify an idle job, which is affected only when its next run is due. The
-// functions in this file make the job's status reflect the recall immediately.
+// Recalling a release does not change the stored state of an idle recurring job. The job is put on
+// hold only when its next run is due. The functions in this file let the job's status show the
+// effect of the recall before then.
 
 // HeldByRecall reports whether a job is idle and its next run would have to start from a recalled
 // release, which puts the job on hold.
@@ -33,9 +34,9 @@ func (s *State) heldByRecall(j *Job, r Release) *reasons.Reason {
 	return holdReason(r, reasons.BaselineRecalled, fix)
 }
 
-// reasonAfterRecall returns the reason shown in a job's status, corrected if a recall has made it
-// outdated. If the job's last release was recalled, the second result is a message about the
-// recall.
+// reasonAfterRecall returns the explanation to show in a job's status. This is normally the stored
+// reason, but a recall may have made that reason outdated. If the job's own last release was
+// recalled, the second result is a message that reports this.
 func (s *State) reasonAfterRecall(j *Job) (reason *reasons.Reason, recall string) {
 	newest, _ := s.Newest(j.MustSpec().Model)
 	made, ok := s.Made(j)
@@ -50,7 +51,9 @@ func (s *State) reasonAfterRecall(j *Job) (reason *reasons.Reason, recall string
 		recall += fmt.Sprintf(", and nodes now receive release %d", newest.Version)
 	}
 	if j.Wakes > 0 && j.Served == made.Variants[0].Blob && j.Why().Is(reasons.NotReleased) {
-		return nil, recall // the stored reason refers to the release that has since been recalled
+		// The stored reason explains that the last run did not replace the served release. That
+		// release has since been recalled, so omit the reason.
+		return nil, recall
 	}
 	return j.Why(), recall
 }

@@ -11,15 +11,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// After a job update, the served release may no longer be compatible with the job. This lasts until
-// the job publishes a new release, and can happen again after a rollback. In the meantime, a run
-// starts from a copy of the release that the leader has converted, or else from scratch. The run's
-// model must still outperform the release, unless the two cannot be compared.
+// This file handles a recurring job whose settings were updated, so that it may no longer be
+// compatible with the release that nodes serve. The mismatch lasts until the job publishes a new
+// release, and a rollback can bring it back.
+//
+// During that time, a run starts from a copy of the release that the leader has converted to the
+// new settings. If no conversion is possible, the run starts from scratch. In both cases, the new
+// model is released only if it outperforms the served release or cannot be compared with it.
 
-// Updated holds the information that a job keeps about its last applied update.
+// Updated describes the last change to a recurring job's settings that has taken effect.
 type Updated struct {
-	Over      uint64 `json:",omitempty"` // version of the release served at the time of the update
-	NeedsPlan bool   `json:",omitempty"` // the next run must have a run plan
+	Over uint64 `json:",omitempty"` // version of the release served at the time of the update
+	// NeedsPlan is true if the job's next run must be given a plan (see review.Plan), even if it
+	// would otherwise have none.
+	NeedsPlan bool `json:",omitempty"`
 }
 
 // OldSchema identifies a schema that a job update has replaced.
@@ -42,8 +47,9 @@ func (j *Job) hadOtherSchema(version uint64) bool {
 	return false
 }
 
-// dropModel discards the job's model and statistics because training cannot continue from them. It
-// keeps the weights if the specification still names a starting model.
+// dropModel discards the job's model and statistics. It is called when a job update has made them
+// unusable for further training. If the updated specification still names a starting model, only
+// the statistics and the best round are discarded.
 func (j *Job) dropModel(spec *choirv1.JobSpec) {
 	j.Statistics, j.Best = Digest{}, Best{}
 	if len(spec.StartModel) == 0 {
@@ -51,15 +57,17 @@ func (j *Job) dropModel(spec *choirv1.JobSpec) {
 	}
 }
 
-// mayLeaveBaseline reports whether a job update allows the job to train even though it cannot start
-// from release r.
+// mayLeaveBaseline applies to a job that cannot start training from the served release r. It
+// reports whether a job update explains the mismatch, in which case the job may train anyway. This
+// is true if the job was updated, and r is either the job's own release or the one that was served
+// at the time of the update.
 func (j *Job) mayLeaveBaseline(r Release) bool {
 	return j.Updated != nil && (r.Job == j.Name || r.Version == j.Updated.Over)
 }
 
-// replaceIncomparable allows an updated job to replace the release that was served at the time of
-// the update, if their models cannot be compared. The operator was warned of this when updating the
-// job.
+// replaceIncomparable handles a job update after which the job's models cannot be compared with the
+// served release. It marks that release as one that the job may replace without outperforming it.
+// The operator was warned of this when updating the job.
 func (s *State) replaceIncomparable(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) {
 	r, ok := s.Baseline(spec)
 	if !ok || j.Updated == nil || r.Version != j.Updated.Over || r.Version == j.Replaces ||
@@ -67,7 +75,8 @@ func (s *State) replaceIncomparable(j *Job, spec *choirv1.JobSpec, b *choirv1.Ba
 		return
 	}
 	switch recalled := s.IsRecalled(r); {
-	// an external model has no other weights to start from
+	// Leave a job with an external trainer on hold. It cannot restart from scratch, because it has
+	// no initial weights other than the recalled ones.
 	case recalled && j.Declared().Family.Has(capability.Trainer):
 	case recalled:
 		j.Replaces, j.Statistics = r.Version, Digest{}
@@ -89,8 +98,9 @@ func (j *Job) startsWithoutBaseline(b *choirv1.Baseline) bool {
 }
 
 // PrefersAnew applies to a job that cannot start from the served release. It reports whether the
-// job trains from scratch even if its own last model is compatible. A private job continues from
-// its last model instead, because its runs are short and new statistics would spend privacy budget.
+// job should then train from scratch rather than continue from its own last model. It is false for
+// a private job, because such a job has short runs, and collecting new statistics would spend
+// privacy budget.
 func (j *Job) PrefersAnew() bool { return j.MayRenew() && !j.Declared().Privacy.Protects() }
 
 // planUpdated adjusts a run's plan for an updated job. It returns the reason if the job must be put
@@ -116,8 +126,9 @@ func (j *Job) planUpdated(
 	return nil
 }
 
-// startWithoutBaseline is called instead of chooseStart when startsWithoutBaseline is true. The job
-// keeps its own model. The result is the action to record in the audit log.
+// startWithoutBaseline starts a run of an updated job that cannot start from the served release; it
+// is called instead of chooseStart. The run continues from the job's own last model, if there is
+// one. The result is the action to record in the audit log.
 func (j *Job) startWithoutBaseline() string {
 	j.Served, j.From, j.Onward = Digest{}, Digest{}, 0
 	if j.Model.IsZero() {
@@ -126,8 +137,8 @@ func (j *Job) startWithoutBaseline() string {
 	return actionRetrainUnreleased
 }
 
-// carriesOver reports whether an updated job starts from a converted version of its own release,
-// for example one with more items or a different threshold.
+// carriesOver reports whether an updated job starts from a copy of its release r that was converted
+// to the new settings. For example, the copy may recommend more items or use a different threshold.
 func (j *Job) carriesOver(r Release, b *choirv1.Baseline) bool {
 	return j.Updated != nil && j.Onward == 0 && len(b.Start) > 0 &&
 		!bytes.Equal(b.Start, r.Variants[0].Blob[:])

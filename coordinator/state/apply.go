@@ -20,7 +20,8 @@ var (
 	// ErrBudget means that too few nodes have budget left to form a minimum cohort, and that
 	// waiting will not help. The leader stores the error's text as the reason why the job failed.
 	ErrBudget = errors.New("budget spent")
-	ErrCohort = errors.New("too few nodes") // currently fewer nodes than the minimum cohort
+	// ErrCohort means that fewer nodes than the minimum cohort are currently available.
+	ErrCohort = errors.New("too few nodes")
 	// ErrToken means that a token is unknown, revoked or expired, has the wrong secret, or was
 	// already used with another key.
 	ErrToken  = errors.New("token rejected")
@@ -32,16 +33,20 @@ var (
 	// is returned together with ErrFormat. A replica must not skip such a command, or its state
 	// would diverge from that of the other replicas.
 	ErrNewer = errors.New("written by a newer version of choir")
-	ErrTaken = errors.New("the node's update was already counted") // matched by *DuplicateError
-	ErrState = errors.New("not possible in the current state")     // e.g. pausing a finished job
+	// ErrTaken means that a round has already accepted an update from the node. Apply returns a
+	// *DuplicateError, which matches ErrTaken in errors.Is.
+	ErrTaken = errors.New("the node's update was already counted")
+	// ErrState means that the current state does not allow the command. For example, a finished job
+	// cannot be paused.
+	ErrState = errors.New("not possible in the current state")
 
 	// ErrProtocol means that older coordinators would not be able to read the command.
 	ErrProtocol = errors.New("not all coordinators run a recent enough version of choir")
 )
 
-// DuplicateError is the error for a batch that contains nodes whose updates were already counted,
-// or that were revoked after sending their updates. The proposer removes these updates and proposes
-// the batch again.
+// DuplicateError is the error for a batch that contains updates which the round cannot accept.
+// Either the round already has an update from the same node, or the node was revoked after sending
+// its update. The coordinator that proposed the batch removes these updates and proposes it again.
 type DuplicateError struct {
 	Nodes   []string // all nodes whose updates must be removed
 	Revoked []string // the subset of Nodes that was revoked
@@ -79,7 +84,9 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 		t.extendChain(c.GetRemoveCoordinator().GetResignation())
 		t.measure(s.Jobs, c)
 	}
-	if refused != nil && !t.incident { // discard all changes made by the rejected command
+	// The command was rejected, so discard its changes and only advance the index. A rejection that
+	// recorded an incident is the exception, because the incident must be kept.
+	if refused != nil && !t.incident {
 		undone := *s
 		undone.Index = index
 		return &undone, refused
@@ -92,8 +99,10 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 type transition struct {
 	*State
 	index, term uint64
-	incident    bool // the rejection was recorded as an incident, so keep the new state
-	by          attribution
+	// The incident flag is true if the command was rejected but recorded an incident. Apply then
+	// keeps the new state instead of discarding it.
+	incident bool
+	by       attribution
 }
 
 func (t *transition) apply(c *choirv1.Command) error {
@@ -184,16 +193,18 @@ func (t *transition) apply(c *choirv1.Command) error {
 	return fmt.Errorf("%w: unknown command", ErrFormat)
 }
 
-// record appends a record to the audit log, in the same transition as the change that it describes.
-// This is the only place that updates the ledger, so the ledger can be rebuilt from the records.
+// record appends a record to the audit log and updates the privacy ledger accordingly. The record
+// is committed atomically with the change that it describes. No other code updates the ledger, so
+// the ledger can always be rebuilt from the audit log.
 func (t *transition) record(r audit.Record) {
 	t.attribute(r)
 	t.Log, t.Ledger = t.Log.Append(audit.Encode(r)), t.Ledger.After(r)
 }
 
-// recordDate appends a timestamp record if the command's time, in Unix milliseconds, falls on a
-// different day from the last such record. It does nothing for a command without a time. It also
-// does nothing for a person's command, because applyAs has already recorded its time.
+// recordDate adds a timestamp to the audit log when the day has changed since the previous
+// timestamp. The ms argument is the command's time in Unix milliseconds, or 0 if the command has
+// none. recordDate skips commands that a person issued, because applyAs has already recorded their
+// time.
 func (t *transition) recordDate(ms int64) {
 	if day := ms / dayMS; ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day

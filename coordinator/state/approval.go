@@ -54,7 +54,8 @@ func withColumns(reads *choirv1.Reads, names []string) *choirv1.Reads {
 }
 
 // scopeOf returns the scope of a submitted job: which data it reads, on which nodes and how often.
-// The result is zero for commands from older logs, which lack this information.
+// It returns the zero Scope if an older version of choir submitted the job, because the command
+// then lacks this information.
 func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	reads, spec := c.Reads, c.Spec
 	if reads == nil {
@@ -89,9 +90,13 @@ var termKinds = []audit.Kind{audit.KindJobSubmitted, audit.KindJobTerms, audit.K
 func (s *State) TermRecords(job string) (records []audit.Record) {
 	for i := range s.Log.Size() {
 		raw := s.Log.Record(i)
-		kind := audit.Kind(raw[1]) // byte 0 is the version, byte 1 the kind; both are below 128
+		// Read the record's kind without decoding the record. It starts with two varints, the
+		// version and the kind. Both are below 128, so each takes one byte.
+		kind := audit.Kind(raw[1])
 		if !slices.Contains(termKinds, kind) ||
-			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) { // cheaper than decoding
+			// Skip records that do not contain the job's name, which is cheaper than decoding them.
+			// A restore record names no job but affects all of them.
+			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) {
 			continue
 		}
 		if r, _ := audit.Decode(raw); isAboutJob(r, job) {
@@ -121,9 +126,9 @@ func isAboutJob(record audit.Record, job string) bool {
 	return record != nil
 }
 
-// replayTerms reconstructs a job's approval state from the audit log. It returns the number of
-// rounds that operators have added, and a Job in which only the name and the officers' decisions
-// are set.
+// replayTerms reconstructs from the audit log whether officers have approved or halted a job. It
+// returns a Job in which only the name and these decisions are set. It also returns the number of
+// rounds that operators have added to the job since its submission.
 func (s *State) replayTerms(job string) (added uint64, j *Job) {
 	j = &Job{Name: job}
 	for _, record := range s.TermRecords(job) {
@@ -147,8 +152,8 @@ func (s *State) replayTerms(job string) (added uint64, j *Job) {
 	return added, j
 }
 
-// applyDecision applies an officer's approval or halt to the job. Halted is stored in the state, so
-// its text must not be reworded.
+// applyDecision updates the job after an officer has approved or halted it. The text assigned to
+// j.Halted is part of the replicated state, so it must not be reworded.
 func (j *Job) applyDecision(d *audit.Decision) {
 	j.Approved, j.Halted, j.Limits = d.Officer, "", d.Limits
 	j.applyDecisionToUpdate(d)
@@ -160,8 +165,9 @@ func (j *Job) applyDecision(d *audit.Decision) {
 
 func (j *Job) dropApproval() { j.Approved, j.Limits = "", audit.Limits{} }
 
-// expireLimitedApproval cancels an approval that has limits when an operator adds rounds. It keeps
-// Limits, so that whyUnapproved can report why the approval ended.
+// expireLimitedApproval is called when an operator adds rounds to a job. If an officer approved the
+// job only within limits, the approval does not cover the new rounds and is cancelled. j.Limits is
+// kept, so that whyUnapproved can explain why the job needs a new approval.
 func (j *Job) expireLimitedApproval(rounds uint64) {
 	if rounds > 0 && j.Limits.Set {
 		j.Approved = ""
@@ -172,9 +178,9 @@ func (j *Job) expireLimitedApproval(rounds uint64) {
 // as of the last date in the audit log.
 func (s *State) AwaitsApproval(j *Job) bool { return s.whyUnapproved(j, s.Day) != "" }
 
-// WhyUnapproved returns the reason why a job needs an approval before a round or release at the
-// given time, as a phrase that follows the job's name. It returns "" if the job is approved or
-// needs no approval.
+// WhyUnapproved explains why a job may not run a round or publish a release at the given time
+// without an officer's approval. The result is a phrase that follows the job's name, such as "has
+// not been approved by an officer". It is "" if the job is approved or needs no approval.
 func (s *State) WhyUnapproved(j *Job, now time.Time) string {
 	return s.whyUnapproved(j, now.UnixMilli()/dayMS)
 }

@@ -7,9 +7,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Phases of a round. A round collects updates while it is open, and stops accepting them when the
-// leader cuts it. It becomes charged when its cost has been deducted from the nodes' budgets. It
-// ends either as closed, with a result, or as abandoned.
+// Phases of a round, in order. An open round collects updates. A cut round has stopped accepting
+// updates. A charged round has had its cost deducted from the nodes' budgets. A round ends as
+// closed if it has produced a result, and as abandoned otherwise.
 const (
 	PhaseOpen      = "open"
 	PhaseCut       = "cut"
@@ -43,19 +43,21 @@ type Round struct {
 	CutAt      uint64 // Raft index at which it stopped accepting updates
 	Accepted   map[string]Acceptance
 	Batches    []Batch
-	// Incidents maps each rejected node to the reason for its first rejection. A more serious
-	// incident, such as sending two different updates, replaces that reason.
+	// Incidents maps each node whose update was rejected to the reason. Only the node's first
+	// reason is kept, unless a later one is more serious, such as sending two different updates.
 	Incidents  map[string]string
 	Refused    uint32 // number of nodes that were rejected
 	Sum        Digest
 	Next       Digest // blob of the model that the round produced
 	Evaluation []Evaluation
-	// Epochs holds, for each coordinator, the epoch of the key that updates are encrypted to. It is
-	// cleared when the round ends.
+	// Epochs identifies the encryption keys for this round's updates. It maps each coordinator's
+	// name to the number of its epoch key. It is cleared when the round ends.
 	Epochs map[string]uint64 `json:",omitempty"`
 
-	Strategy Digest  `json:",omitzero"`  // blob of the strategy's state before this round
-	Steps    []int32 `json:",omitempty"` // Job.Steps when the training round opened
+	Strategy Digest `json:",omitzero"` // blob of the strategy's state before this round
+	// Steps holds the step sizes of the quantisation grid for a training round. It is copied from
+	// Job.Steps when the round opens.
+	Steps []int32 `json:",omitempty"`
 	// Fleet is the number of nodes that are eligible for the job, whether online or not. It is 0
 	// for legacy jobs, whose specification has no algorithm.
 	Fleet uint32 `json:",omitempty"`
@@ -69,17 +71,19 @@ type Round struct {
 	// zero, in millionths.
 	ErasedPPM uint32 `json:",omitempty"`
 
-	// Day is the last day whose rows the round reads, counted like State.Day. It is set only for
-	// jobs with a privacy window.
+	// Day is the last UTC day whose rows the round reads, in days since 1970. It is set only for
+	// private jobs that read a window of recent days.
 	Day int64 `json:",omitempty"`
 
-	Shadow Digest `json:",omitzero"` // rounded model that nodes train from (Job.Shadow.Blob)
+	// Shadow is the blob of the rounded copy of the model that nodes train from in this round. It
+	// is copied from Job.Shadow.Blob.
+	Shadow Digest `json:",omitzero"`
 	// DifferenceBytes is the size of the patch that updates the nodes' rounded copy of the model
 	// after this round (see [Difference]). It is 0 if the round produced no patch.
 	DifferenceBytes uint64 `json:",omitempty"`
 
-	// Spare lists the available nodes that the round did not invite. It is set only for the
-	// evaluation round of a job with a goal.
+	// Spare lists the nodes that were available but not invited. It is set only for an evaluation
+	// round that invites a sample of the nodes, as it does if the job sets a goal.
 	Spare []string `json:",omitempty"`
 
 	// Reviewed holds the indexes in Candidates of the models that nodes compare row by row.
@@ -87,11 +91,14 @@ type Round struct {
 	Reviewed      []uint32 `json:",omitempty"`
 	AgainstServed bool     `json:",omitempty"`
 
-	Time *tally.Round `json:",omitempty"` // nil before protocol version 4
+	// Time records how long the round took. It is nil before protocol version 4.
+	Time *tally.Round `json:",omitempty"`
 
-	// Masks is nil unless the round uses secure aggregation. In a masked round, Goal is set to the
-	// number of group members and later to the number of sharers. Closing the round reduces Count
-	// and Weight to cover only the groups in the sum.
+	// Masks holds the state of secure aggregation, and is nil for an unmasked round.
+	//
+	// In a masked round, other fields change as nodes drop out. Goal is first the number of nodes
+	// that were assigned to groups, and later the number that distributed their secret shares. When
+	// the round closes, Count and Weight are reduced to cover only the groups that were unmasked.
 	Masks *Masks `json:",omitempty"`
 }
 
@@ -100,7 +107,7 @@ type Acceptance struct {
 	Update Digest
 	Weight int64
 	Batch  Digest
-	Index  uint64 // Raft index of the batch
+	Index  uint64 // index of the Raft entry that committed the update's batch
 }
 
 // Batch is a committed batch of updates.
@@ -114,8 +121,8 @@ type Batch struct {
 	Term        uint64
 }
 
-// Full reports whether the round has reached its goal. A full round accepts no more updates and
-// waits for the leader to cut it.
+// Full reports whether the round has received as many updates as its goal. A full round accepts no
+// more updates, and waits for the leader to move it to the next phase.
 func (r *Round) Full() bool { return r.Count >= r.Goal }
 
 // Over reports whether the round is closed or abandoned.

@@ -10,9 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// attribution tracks the person who issued a command. A record that names the person is inserted
-// before the first audit record that the command produces. As a result, a command that changes
-// nothing records no person, and the command handlers need not deal with people.
+// attribution tracks the person who issued the command that is being applied. An audit record that
+// names the person is inserted automatically, just before the command's first record. The command
+// handlers therefore need no code for this, and a command that changes nothing leaves no record of
+// the person.
 type attribution struct {
 	person   *audit.Acted // nil if no person issued the command
 	revoked  bool         // the person's certificate was revoked before this command
@@ -42,13 +43,16 @@ func (t *transition) applyAs(c *choirv1.Command) error {
 	return t.by.refusal
 }
 
-// attribute runs before each audit record is appended. It records the person who issued the
-// command, or rejects the command if the record requires a person and there is none.
+// attribute is called before each record r is appended to the audit log. If r is the first record
+// of a person's command, attribute first appends a record that names the person. If r describes an
+// action that needs a person but the command names none, attribute makes the command fail.
 func (t *transition) attribute(r audit.Record) {
 	by := &t.by
 	switch r.(type) {
 	case *audit.Acted, *audit.Dated, *audit.ProtocolAdopted, *audit.OfficerRequired, *audit.Weights:
-		return // these records are not actions; they only precede an action's record
+		// These records only give context, such as the date, for the record that follows. They
+		// describe no action, so they need not name a person.
+		return
 	}
 	switch {
 	case by.person != nil && !by.recorded:
@@ -66,8 +70,8 @@ func (t *transition) attribute(r audit.Record) {
 	by.previous = r
 }
 
-// recordRevokedHolder records the holder of a certificate that was just revoked, if the current
-// root issued the certificate.
+// recordRevokedHolder adds the name and role in a revoked certificate to the audit log, so that the
+// log shows who was revoked. It does nothing unless the current root issued the certificate.
 func (t *transition) recordRevokedHolder(revoked Digest, certificate []byte) {
 	root, err := x509.ParseCertificate(t.Root)
 	if err != nil || sha256.Sum256(certificate) != revoked {

@@ -12,12 +12,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recurring job starts from the release that is served under its model's name and must beat that
-// release, regardless of which job made it. Apply cannot check whether the release is compatible
-// with the job, because it reads no files. The command therefore carries the result of that check.
+// A recurring job starts each run from the release that nodes currently serve under the job's model
+// name, even if another job made that release. The run's model must outperform this release, which
+// this file calls the baseline.
+//
+// Apply reads no model files, so it cannot check whether the release is compatible with the job.
+// The coordinator that proposes the command does the check and includes the result in the command.
 
-// Baseline returns the release that a recurring job must beat. Before protocol version 3 there is
-// no baseline, and a job is compared only with its own releases.
+// Baseline returns the release that a recurring job's new model must outperform in order to be
+// released. This is the newest release of the job's model. The second result is false if there is
+// none or the job is not recurring. It is also false before protocol version 3, where a job is
+// compared only with its own releases.
 func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
 	if !protocol.ServedBaselines.In(s.Speaks()) || spec.GetEveryMs() == 0 {
 		return Release{}, false
@@ -35,11 +40,13 @@ func (s *State) IsPrivate(r Release) bool {
 	return s.AvoidsPlain(j.MustSpec())
 }
 
-// AvoidsPlain reports whether a job ignores non-private releases. That is the case if the job is
-// differentially private and its specification does not name a non-private release as the starting
-// point. Such a job must not start from a non-private release, because the job's epsilon would not
-// cover the initial weights. It does not have to beat a non-private release either, because it
-// would usually lose.
+// AvoidsPlain reports whether a job ignores releases that were trained without differential
+// privacy. This is true for a differentially private job, unless its specification names such a
+// release as its starting model.
+//
+// The job must not start from a non-private release, because its epsilon would not cover the
+// initial weights. It need not outperform such a release either, because a private model is usually
+// less accurate.
 func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 	if !jobspec.Declare(spec).Privacy.Protects() {
 		return false
@@ -47,16 +54,21 @@ func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 	if spec.Start == nil {
 		return true
 	}
-	// The recursion terminates because a job starts from a release that is older than its own.
+	// AvoidsPlain and IsPrivate call each other. The recursion ends because each step moves to an
+	// older release.
 	r, ok := s.Release(spec.Start.Model, spec.Start.Version)
 	return ok && s.IsPrivate(r)
 }
 
-// firstBaseline records the release that a new job must beat. If the job cannot be compared with
-// the served release, it is assumed to be intended as a replacement for that release.
+// firstBaseline records which release a newly submitted recurring job must outperform. If the job's
+// models cannot be compared with the served release, the operator presumably intends to replace
+// that release. The job may then do so without a comparison.
 func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	switch r, ok := t.Baseline(c.Spec); {
-	case !ok || r.Version != c.Baseline.GetVersion(): // if the release has changed, see whySuperseded
+	// Record nothing if there is no release, or if a newer one has appeared since the command was
+	// prepared. In the second case, whySuperseded later prevents the run's model from being
+	// released.
+	case !ok || r.Version != c.Baseline.GetVersion():
 	case c.Baseline.Comparable && !r.Deleted:
 		j.Served = r.Variants[0].Blob
 		t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version})
@@ -91,16 +103,17 @@ func (s *State) whyHeld(
 		return holdReason(r, reasons.BaselineNotPrivate), nil
 	case !b.Comparable:
 		return holdReason(r, reasons.BaselineOtherSchema, fix), nil
-	// The job has released a model before, but it cannot start from the served release: a person
-	// has rolled back or replaced the job's model.
+	// This job has released a model before, but it cannot start from the release that is served
+	// now. A person must have rolled back or replaced the job's model, so put the job on hold.
 	case len(b.Start) == 0 && released && !j.mayLeaveBaseline(r):
 		return holdReason(r, reasons.BaselineOtherArchitecture, fix), nil
 	}
 	return s.whyUndecided(j, r), nil
 }
 
-// whyUndecided returns the reason if a job must wait for a person's decision about the served
-// release, and nil otherwise.
+// whyUndecided returns a reason to put a job on hold if the served release r awaits a person's
+// decision. That is the case if r is a canary from another job or from a rollback, or if an officer
+// has halted the job that made r. Otherwise it returns nil.
 func (s *State) whyUndecided(j *Job, r Release) *reasons.Reason {
 	if r.IsCanary() && (r.Job != j.Name || r.From > 0) {
 		return holdReason(r, reasons.BaselineIsCanary)
@@ -117,7 +130,8 @@ func holdReason(r Release, code reasons.Code, more ...any) *reasons.Reason {
 	return reasons.New(reasons.OnHold, reasons.New(code, args...))
 }
 
-// startFromServed makes the served release the starting point of a run that whyHeld has allowed.
+// startFromServed makes a recurring job's next run start from the release that nodes currently
+// serve. The caller must first check with whyHeld that the job is not on hold.
 func (t *transition) startFromServed(
 	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline,
 ) (err error) {
@@ -131,7 +145,9 @@ func (t *transition) startFromServed(
 			return err
 		}
 	}
-	if r.Job == j.Name && !j.carriesOver(r, b) { // retrain has already chosen the starting model
+	// The served release is the job's own and needs no conversion. In this case, the retrain method
+	// has already chosen the starting model.
+	if r.Job == j.Name && !j.carriesOver(r, b) {
 		return nil
 	}
 	if j.From, err = optionalDigest("start", b.Start); err != nil {
@@ -144,10 +160,12 @@ func (t *transition) startFromServed(
 	return nil
 }
 
-// continuedBaseline returns the model that a job must beat after an operator has added rounds.
-// These rounds continue from the job's last model. If a person has released another model in the
-// meantime, continuedBaseline returns the zero digest. whySuperseded then prevents the newly
-// trained model from being released.
+// continuedBaseline returns the model that a recurring job must outperform after an operator has
+// added rounds to it.
+//
+// The added rounds continue from the job's own last model. If a person has released a different
+// model in the meantime, they must not overwrite it. continuedBaseline then returns the zero
+// digest, which makes whySuperseded block the release.
 func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	r, ok := s.Baseline(spec)
 	switch {
@@ -173,8 +191,9 @@ func (s *State) whySuperseded(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	return s.whyUndecided(j, r)
 }
 
-// checkNoBaseline returns an error if a release is still needed as the baseline of a canary or of a
-// recurring job. Such a release must not be deleted.
+// checkNoBaseline returns an error if a release must not be deleted because it is still in use. It
+// is in use if nodes outside a canary still serve it, or if a recurring job continues training from
+// it.
 func (s *State) checkNoBaseline(r Release) error {
 	if r.Deleted {
 		return nil

@@ -27,7 +27,9 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 			return fmt.Errorf("%w: batch %v is already committed with different contents",
 				ErrFormat, batch.ID)
 		}
-		return nil // the batch was proposed twice; count it only once
+		// This batch is already committed, so the command is a retry. Succeed without adding its
+		// updates again.
+		return nil
 	}
 	if r.Phase != PhaseOpen {
 		return fmt.Errorf("cannot accept a batch for round %d attempt %d of job %s, because the "+
@@ -77,9 +79,10 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 	return nil
 }
 
-// readBatch runs those checks on a batch that do not depend on its round. The digests must be
-// valid, and the nodes must be sorted. A majority of the voting coordinators must store the batch,
-// including the coordinator that summed it. Copies on other coordinators are not counted.
+// readBatch converts a proposed batch of updates, and runs the checks that do not depend on its
+// round. The digests must be valid, and the nodes must be sorted by name. A majority of the current
+// coordinators must store the batch, including the one that summed it. A copy on any other machine
+// does not count.
 func (t *transition) readBatch(
 	c *choirv1.AcceptBatch,
 ) (b Batch, accepted []audit.Accepted, err error) {
@@ -121,11 +124,12 @@ func (t *transition) readBatch(
 	return b, accepted, nil
 }
 
-// sharedUpdate returns the first node whose update would also be counted for another node, or "" if
-// there is none. An update contains the name of its node, so a valid batch never has such a
-// duplicate, and an audit would reject it.
+// sharedUpdate checks that no two nodes in a round have an update with the same digest. It returns
+// the first node in accepted that has such a duplicate, or "" if there is none. Valid updates
+// always differ, because each contains its node's name, so an audit would reject a duplicate.
 func (r *Round) sharedUpdate(accepted []audit.Accepted) string {
-	// Index only the batch's updates, because the round may have thousands.
+	// Build the lookup map from the new batch rather than from the whole round, which may have
+	// thousands of updates.
 	counted := make(map[Digest]bool, len(accepted))
 	for _, a := range accepted {
 		counted[a.Update] = false

@@ -33,13 +33,15 @@ func CheckSpec(s *choirv1.JobSpec) error {
 	if s.Protocol > protocol.Current {
 		return fieldError(s, "protocol", " is %d; expected 0 to %d", s.Protocol, protocol.Current)
 	}
-	if jobspec.IsQuery(s) { // parse the query here, because Apply does not
+	// Parse the query now, so that a malformed one is rejected at submission. Apply does not parse
+	// queries.
+	if jobspec.IsQuery(s) {
 		_, err := jobspec.Parse(s, nil)
 		return cmp.Or(checkQuerySpec(s), err)
 	}
-	// Apply does not check the following rules, because they may change between versions. A log may
-	// therefore contain a job that violates them; such a job fails when it reaches the affected
-	// step.
+	// The following rules may change between versions of choir. Apply therefore does not enforce
+	// them, because all replicas must reach the same result. If a job that violates them gets into
+	// the Raft log anyway, it fails when it reaches the affected step.
 	if err := checkTask(s); err != nil {
 		return err
 	}
@@ -77,8 +79,9 @@ func checkVariantSettings(s *choirv1.JobSpec) error {
 	return nil
 }
 
-// checkTask rejects a schema that no task supports, and thresholds that do not apply to the
-// schema's label.
+// checkTask rejects a schema that fits no supported learning task, such as classification or
+// regression. It also rejects an alert or unsure threshold that does not apply to the schema's kind
+// of label.
 func checkTask(s *choirv1.JobSpec) error {
 	schema, err := jobspec.Schema(s)
 	if schema == nil || err != nil {
@@ -129,15 +132,19 @@ func fieldError(s *choirv1.JobSpec, field, format string, args ...any) error {
 
 // fieldRange is the allowed range of one field of a job.
 type fieldRange struct {
-	field     string // path as in fieldError; dots are shown as colons in the error
+	// The field is given as a dotted path, such as "stop_early.patience". Error messages show the
+	// dots as colons.
+	field     string
 	value     float64
 	low, high float64
 }
 
-// checkRunnable checks the rules that Apply enforces for a job. The inside argument selects whether
-// the contents of the schema and of the layers are checked too. Apply skips these contents from
-// protocol version 2 on: their rules change between versions of choir, and all replicas must reach
-// the same result for a log entry.
+// checkRunnable checks the rules that Apply enforces for a job. If the inside argument is true, it
+// also validates the job's schema and network layers.
+//
+// From protocol version 2 on, Apply passes false. The rules for schemas and layers change between
+// versions of choir, so replicas with different versions could otherwise disagree about a log
+// entry.
 func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	if err := CheckName("job", s.Name); err != nil {
 		return err
@@ -214,8 +221,9 @@ func checkCapabilities(s *choirv1.JobSpec, d jobspec.Declared, settings ...capab
 	return nil
 }
 
-// checkSchemaSize rejects a schema that is too large for a blob. It also rejects a malformed
-// outline, the abridged schema that a specification holds when the full one is in a blob.
+// checkSchemaSize rejects a schema that is too large to store even as a separate blob. A job whose
+// schema is stored in a blob keeps only an abridged schema (an outline) in its specification.
+// checkSchemaSize also rejects such a job if the outline or the blob's digest is malformed.
 func checkSchemaSize(s *choirv1.JobSpec) error {
 	switch {
 	case len(s.Schema) > jobspec.MaxSchema:
@@ -256,7 +264,8 @@ func checkReleaseSettings(s *choirv1.JobSpec) error {
 			"rows with unseen values", s.Unseen,
 			model.UnseenRefuse)
 	case s.Unseen != "" && !protocol.PredictionRules.In(s.Protocol):
-		// Older nodes cannot read a model with this setting.
+		// Older nodes cannot read a model that has the unseen setting, so the job must require a
+		// newer protocol.
 		return fieldError(s, "unseen", " is %s, which requires protocol version %d or later", s.Unseen,
 			protocol.PredictionRules.Version())
 	case s.Unseen != "" && !jobspec.Publishes(s):
@@ -302,8 +311,8 @@ const (
 	maxLargeAlgorithmBytes = 40 << 10
 )
 
-// checkTraining checks the fields about examples and training. For the algorithm, it checks only
-// that the settings are valid JSON within the size limit.
+// checkTraining validates a job's algorithm, schema and examples settings. It does not interpret
+// the algorithm's settings; it only checks that they are valid JSON within the size limit.
 func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]fieldRange, error) {
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
 		return nil, jobspec.CheckLegacy(s, inside)

@@ -9,10 +9,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// stepsFor returns the quantisation step sizes for a round that is opening. It returns nil for the
-// first round of a masked run, which makes that round exact: its sum cannot overflow. The size of
-// the updates is not known yet at that point, and an overflow would leave the run without a model
-// to release.
+// stepsFor returns the step sizes of the quantisation grid for a round that is opening.
+//
+// It returns nil for the first training round of a masked run, so that this round uses an exact
+// encoding whose sum cannot overflow. The magnitude of the updates is still unknown at that point,
+// so any step sizes would be a guess. An overflow in the first round would leave the run without a
+// model to release.
 func (j *Job) stepsFor(r *Round) []int32 {
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Masks != nil && !j.Unjudged {
 		return nil
@@ -20,16 +22,19 @@ func (j *Job) stepsFor(r *Round) []int32 {
 	return j.Steps
 }
 
-// failed reports whether the sum of any group failed its integrity check. The next round must then
-// run without the adaptive codec's step sizes. With them, the masked sum has a small modulus, so
-// incorrect masks would look like an overflow and would make the round void.
+// failed reports whether the masked sum of any group failed its integrity check, which suggests
+// that a node sent incorrect masks.
+//
+// The next round must then run without adaptive quantisation. Adaptive quantisation computes the
+// sum with a small modulus, so incorrect masks would look like an overflow and would make the whole
+// round void.
 func (m *Masks) failed() bool {
 	return slices.ContainsFunc(m.Groups, func(g Group) bool { return g.Failed })
 }
 
-// updateSteps stores the adaptive codec's step sizes that a closing round has chosen. Regardless of
-// what the leader proposes, they may change only by a bounded factor. Only a masked round may clear
-// them.
+// updateSteps stores the quantisation step sizes for the job's next training round. The leader
+// proposes them when round r closes. updateSteps rejects sizes that differ from those of r by more
+// than a fixed factor. Only a masked round may reset the sizes to nil.
 func (j *Job) updateSteps(r *Round, next []int32) error {
 	switch {
 	case r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN && len(next) > 0:
@@ -47,7 +52,8 @@ func (j *Job) updateSteps(r *Round, next []int32) error {
 	return nil
 }
 
-// recordSteps adds the step sizes of a newly opened round to the audit log, if it has any.
+// recordSteps adds the quantisation step sizes of a newly opened round to the audit log. It does
+// nothing if the round has no step sizes.
 func (t *transition) recordSteps(j *Job, r *Round) {
 	if len(r.Steps) == 0 {
 		return

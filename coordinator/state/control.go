@@ -149,7 +149,8 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		return err
 	}
 	if rounds > 0 {
-		// The cap avoids overflow. 1<<32 is still rejected as out of range below.
+		// Cap the number of added rounds, so that the sum cannot overflow. A capped value is still
+		// far too large, so the range check below rejects it.
 		spec.Rounds = t.lastRound(j, spec) + min(rounds, 1<<32)
 		j.Early, j.Best.Worse, j.Wakes = 0, 0, 0
 		j.Ending.Interrupted, j.Ending.Resumes = false, false
@@ -177,8 +178,8 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	return t.permitRounds(j, spec)
 }
 
-// resetAttempts resets the count of attempts that max_attempts limits. Attempt numbers keep
-// increasing.
+// resetAttempts gives the job a full allowance of max_attempts again, by disregarding its earlier
+// failed attempts. The numbering of attempts does not restart.
 func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 	j.Forgiven, j.Voids, j.Broken = 0, 0, nil
 	if next, _, ok := j.Next(spec); ok {
@@ -186,10 +187,12 @@ func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 	}
 }
 
-// lastRound returns the highest round number in use: that of the evaluation round if there was one,
-// or else that of the last training round. Additional training rounds get higher numbers, because
-// round numbers are never reused. Before protocol version 2, it always returns the number of a
-// current evaluation round, even if training rounds with higher numbers are planned.
+// lastRound returns the number after which rounds that an operator adds to a job are numbered.
+// Round numbers are never reused. The result is therefore the number of the job's evaluation round
+// if there was one, and otherwise that of its last planned training round.
+//
+// Before protocol version 2, the evaluation round's number is returned even if training rounds with
+// higher numbers are already planned.
 func (t *transition) lastRound(j *Job, spec *choirv1.JobSpec) uint64 {
 	if r := j.Current(); r != nil && r.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
 		(r.Number > spec.Rounds || !protocol.ContinueFailed.In(t.Speaks())) {

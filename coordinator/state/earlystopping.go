@@ -13,17 +13,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Best describes the best model that a job's training rounds have produced so far. A round
-// evaluates the model that it starts from, so a model is compared only when the next round closes.
-// The last round's model is therefore never compared here.
+// Best describes the best model that a job's training rounds have produced so far. Nodes evaluate a
+// round's model at the start of the next round, so its metrics are known one round late. The model
+// from the last training round is therefore never recorded here.
 type Best struct {
 	Round      uint64 // training round that produced the model
 	Model      Digest
-	Evaluation Evaluation // without histograms
+	Evaluation Evaluation // the model's evaluation, with the histograms removed to save space
 	Worse      uint32     // number of consecutive later rounds without an improvement
 
-	// Rarest and Since are set only for jobs with min_gain. Rarest is the number of examples of the
-	// rarer class in Evaluation. Since is the last round before the job was continued or retrained.
+	// Rarest and Since are set only for jobs with the min_gain early-stopping setting. Rarest is
+	// the number of evaluated examples that belong to the less frequent class. Since is the last
+	// round before the job was continued or retrained; early stopping considers only later rounds.
 	Rarest int64  `json:",omitempty"`
 	Since  uint64 `json:",omitempty"`
 
@@ -56,7 +57,9 @@ func (e *Evaluation) point(labelTask task.Task, round uint64) stopping.Point {
 func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
 	made := uint64(0)
 	for _, r := range j.trainingRounds() {
-		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // skip rounds without an evaluation
+		// Each round evaluates the previous round's model, so the first round adds no point.
+		// Neither does a masked round in which too few fixed sets sent an evaluation.
+		if made > 0 && (r.Masks == nil || !r.Masks.Blind) {
 			points = append(points, r.Evaluation[0].point(labelTask, made))
 		}
 		made = r.Number
@@ -72,8 +75,8 @@ func (j *Job) trainingRounds() []*Round {
 	})
 }
 
-// restartCurve resets the learning curve, so that the job's next rounds get the full early-stopping
-// patience.
+// restartCurve makes early stopping disregard the job's past rounds. It is called when a job
+// resumes training, so that an earlier plateau does not stop the job again immediately.
 func (j *Job) restartCurve(spec *choirv1.JobSpec) {
 	if spec.MinGainPpm > 0 {
 		j.Best.Since = j.Trained
@@ -86,14 +89,18 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 	return spec.Patience > 0 || jobspec.ReleasesBest(spec)
 }
 
-// compareRound compares the model that a closing training round evaluated with the best earlier
-// model, and updates Best. It compares only committed integers, so all replicas agree.
+// compareRound is called when a training round closes. It compares the model that the round
+// evaluated with the best earlier model, and updates j.Best. It uses only integers from the Raft
+// log, so all replicas reach the same result.
 func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetEvaluation) {
-	// The first round of a run evaluates the starting model, which the run did not produce.
+	// Skip the comparison if the job does not track its best round. Also skip a run's first round:
+	// it evaluates the model that the run started from, which is not a result of this run.
 	if !comparesRounds(spec) || j.Trained <= j.Began || r.Model == j.Served || r.Model == j.From {
 		return
 	}
-	if r.Evaluation[0].Examples == 0 { // too few nodes evaluated it
+	// The evaluation is empty because too few nodes contributed to it, so there is nothing to
+	// compare.
+	if r.Evaluation[0].Examples == 0 {
 		return
 	}
 	e, labelTask := r.Evaluation[0], j.task()
@@ -134,9 +141,10 @@ func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 
 // hasPlateaued reports whether the job's models have stopped improving.
 //
-// If a run has a Plan and continues from the served model, copies of that model's evaluation are
-// put at the start of the learning curve. A run without any gain then stops after spec.Patience
-// rounds instead of twice as many.
+// A recurring job's run may continue from the served model, so its learning curve has no earlier
+// points to compare with. If such a run has a Plan, the curve is padded at the start with the
+// served model's evaluation. A run that brings no gain then stops after spec.Patience rounds
+// instead of twice as many.
 func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	labelTask := j.task()
 	curve := j.curve(labelTask)
@@ -148,9 +156,10 @@ func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	return jobspec.StopRule(spec).Ends(labelTask, curve, j.Best.Worse)
 }
 
-// outOfRounds reports whether a job with min_gain must end because too few nodes have any of their
-// budget_rounds left. For such a job, the configured number of rounds is only an upper limit, so
-// the job finishes normally instead of failing.
+// outOfRounds reports whether a job should stop early because too few nodes may train in another
+// round; the budget_rounds setting limits each node's rounds. It applies only to jobs with the
+// min_gain early-stopping setting. Their configured number of rounds is only an upper limit, so
+// they finish normally instead of failing.
 func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 	if spec.MinGainPpm == 0 || spec.BudgetRounds == 0 {
 		return false
@@ -167,8 +176,8 @@ func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 // actionEarlyStop is the action in the audit record of a job that stopped training early.
 const actionEarlyStop = "early"
 
-// Contender is a model that a job may release, together with the variants that the evaluation round
-// evaluated.
+// Contender is a model that a job may release. It holds the model's variants and their results in
+// the job's evaluation round.
 type Contender struct {
 	Round       uint64 // training round that produced the model
 	Variants    []Digest
@@ -176,11 +185,12 @@ type Contender struct {
 }
 
 // Winner returns the model that the job should release after its evaluation round. By default, this
-// is the last round's model. A job that is configured to release the best round gets that round's
-// model instead, provided that it scored better on the same nodes.
+// is the model from the last training round. A job can instead be configured to release its best
+// round. Winner then returns the best round's model if it beat the last model in the evaluation
+// round.
 //
-// The served result is the evaluation of the currently served model, if the round included that
-// model. ok is false if no evaluation round has closed.
+// If the round also evaluated the model that nodes currently serve, that evaluation is returned as
+// served. The ok result is false if no evaluation round has closed.
 func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok bool) {
 	r := j.Closed(spec.Rounds + 1)
 	if r == nil {
@@ -190,9 +200,13 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
-		served = evaluations[i] // the run reproduced the served model from the same rows
+		// The run trained on the same rows as before and produced exactly the served model. That
+		// model was evaluated only once, as one of the run's own candidates.
+		served = evaluations[i]
 	}
-	at := slices.Index(ids, j.Best.Model) // the best model's variants follow the last model's
+	// The candidates list the variants of the last round's model first, and then those of the best
+	// round's model. Find where the second part starts.
+	at := slices.Index(ids, j.Best.Model)
 	labelTask := j.task()
 	switch {
 	case !jobspec.ReleasesBest(spec) || at <= 0:
@@ -204,10 +218,13 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	return Contender{j.Trained, ids[:at], evaluations[:at]}, served, true
 }
 
-// releasableModel returns the float32 model that a training round produced. ok is false if the job
-// may not release that round. If both the last and the best round are allowed, Apply chooses
-// between them using the evaluation round. If the job has a public validation set, the leader
-// evaluates both models on it and chooses instead.
+// releasableModel returns the float32 model that the given training round produced. The ok result
+// is false if the job may not release that model. A job may release its last round and, if so
+// configured, its best round.
+//
+// This method does not choose between the two. Apply normally does, based on the evaluation round.
+// For a job with public validation rows, the leader chooses by evaluating both models on those
+// rows.
 func (j *Job) releasableModel(spec *choirv1.JobSpec, round uint64) (model Digest, ok bool) {
 	switch {
 	case round == j.Trained:

@@ -2,9 +2,10 @@ package state
 
 import "slices"
 
-// Updates are encrypted to the coordinators' epoch keys that were the newest when their round
-// opened. The state keeps an older key until every round that uses it has ended. The coordinator
-// then destroys the private key, so that updates intercepted earlier can no longer be decrypted.
+// Nodes encrypt a round's updates to the epoch keys that were each coordinator's newest when the
+// round opened. When a coordinator announces a new key, the state keeps the old one until every
+// round that uses it has ended. The coordinator then destroys the old private key, so that
+// intercepted updates can never be decrypted later (forward secrecy).
 
 // NamedKey is a coordinator's epoch key together with the certificate chain needed to verify its
 // signature.
@@ -14,7 +15,8 @@ type NamedKey struct {
 	EpochKey
 }
 
-// newestEpochs returns the newest epoch of each coordinator that has announced one.
+// newestEpochs returns the number of each coordinator's newest epoch key, by coordinator name. It
+// omits coordinators that have not announced a key yet.
 func (s *State) newestEpochs() map[string]uint64 {
 	var out map[string]uint64
 	for _, c := range s.Coordinators {
@@ -45,15 +47,16 @@ func (s *State) RoundKeys(r *Round) []NamedKey {
 	return out
 }
 
-// NeedsEpoch reports whether a coordinator must keep the private key of an epoch, because the epoch
-// is the newest that it has announced or an open round uses it. It returns false for an epoch that
-// has not been announced yet.
+// NeedsEpoch reports whether a coordinator must keep the private half of the epoch key with the
+// given number. It must if this is its newest announced key, or if an open round's updates are
+// encrypted to it. NeedsEpoch returns false for a key that has not been announced yet.
 func (s *State) NeedsEpoch(coordinator string, epoch uint64) bool {
 	c, ok := s.Coordinator(coordinator)
 	return ok && (c.Epoch.Epoch == epoch || s.epochInUse(coordinator, epoch))
 }
 
-// epochInUse reports whether an open round uses the epoch.
+// epochInUse reports whether any open round encrypts its updates to the given epoch key of a
+// coordinator.
 func (s *State) epochInUse(coordinator string, epoch uint64) bool {
 	for _, j := range s.Jobs {
 		r := j.Active()
@@ -82,8 +85,9 @@ func (t *transition) forgetEpochs() {
 	}
 }
 
-// dropEpochsOf removes a coordinator's epoch key from all open rounds, because another coordinator
-// with different keys may later join under the same name.
+// dropEpochsOf is called when a coordinator is removed. It deletes the coordinator's epoch key from
+// all open rounds. Otherwise a new coordinator that joins under the same name would be assumed to
+// have that key.
 func (t *transition) dropEpochsOf(coordinator string) {
 	for name, old := range t.Jobs {
 		r := old.Active()

@@ -14,16 +14,22 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Evaluation holds a model's evaluation counts, summed over the nodes that had examples. Nodes is
-// the number of these nodes. If it would be below the minimum cohort, the evaluation is empty and
-// Nodes is 0. Nodes is also 0 for an evaluation on a public set. The histograms (Positives and
-// Negatives) and Sums are dropped once they are no longer needed; AUC and Values are kept.
+// Evaluation holds a model's evaluation counts, summed over all nodes that had examples to
+// evaluate. Nodes is the number of these nodes. If there are fewer of them than the minimum cohort,
+// all fields are left empty to protect their privacy. Nodes is also 0 if the model was evaluated on
+// public rows.
+//
+// To save space, the histograms (Positives and Negatives) and Sums are dropped once they are no
+// longer needed. AUC and Values are kept.
 type Evaluation struct {
 	Nodes, Examples, Correct, Loss int64
 	Positives, Negatives           []int64 `json:",omitempty"`
-	AUC                            int64   // in millionths, computed from the histograms
-	Sums                           []int64 `json:",omitempty"` // see model.Evaluation
-	// Values holds the task's metrics in millionths. It is nil for rounds of protocol version 1.
+	// area under the ROC curve in millionths, computed from the histograms
+	AUC int64
+	// additional sums that depend on the learning task; see model.Evaluation
+	Sums []int64 `json:",omitempty"`
+	// Values holds the metrics of the job's learning task, in millionths; see [Evaluation.Figures].
+	// It is nil for rounds of protocol version 1.
 	Values []int64 `json:",omitempty"`
 	// Reported holds the means of the metrics that external trainers report, in millionths, by
 	// name. They are for information only.
@@ -36,7 +42,7 @@ type Evaluation struct {
 	Distance uint32 `json:",omitempty"`
 }
 
-// counts converts the sums to the type from which a task computes its metrics.
+// counts converts e to a model.Evaluation, from which package task computes metrics.
 func (e *Evaluation) counts() model.Evaluation {
 	return model.Evaluation{
 		Examples: e.Examples, Correct: e.Correct, Loss: e.Loss, Positives: e.Positives,
@@ -52,7 +58,9 @@ func (e *Evaluation) Figures(labelTask task.Task) []int64 {
 	}
 	counts := e.counts()
 	values := task.Values(labelTask, &counts)
-	if len(values) > 0 && e.AUC > 0 { // the histograms may have been dropped
+	// Use the stored AUC as the first metric. It cannot always be computed again, because the
+	// histograms may have been dropped.
+	if len(values) > 0 && e.AUC > 0 {
 		values[0] = e.AUC
 	}
 	return values
@@ -74,10 +82,12 @@ func (e Evaluation) Better(labelTask task.Task, than Evaluation) bool {
 // dropHistograms drops the histograms and Sums, which are by far the largest fields.
 func (e *Evaluation) dropHistograms() { e.Positives, e.Negatives, e.Sums = nil, nil, nil }
 
-// readEvaluation validates and converts a summed evaluation from a command. updates is the number
-// of updates in the round, or 0 for a public set. A sum over fewer nodes than the minimum cohort is
-// rejected. Older logs do not record how many nodes had examples; there, Nodes is the number of
-// updates.
+// readEvaluation validates the summed evaluation in a Raft command and converts it to an
+// Evaluation. It rejects a sum over fewer nodes than the minimum cohort. The updates argument is
+// the number of updates in the round, or 0 for an evaluation on public rows.
+//
+// Commands from older versions of choir do not record how many nodes had examples. For them, Nodes
+// is the number of updates.
 func (t *transition) readEvaluation(
 	labelTask task.Task, s *choirv1.EvaluationSum, updates, minimum uint32,
 ) (e Evaluation, err error) {

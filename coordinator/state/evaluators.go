@@ -12,13 +12,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The nodes that have evaluated a model's releases are called its backers. A run replaces a release
-// only if at least half of the backers have evaluated the new model. Otherwise two small nodes that
-// stay online over a weekend could replace the model for the whole federation.
+// The nodes that have evaluated a model's releases are called its backers. A recurring job may
+// replace a release only if at least half of the backers have evaluated the new model. Without this
+// rule, two small nodes that stay online over a weekend could replace the model for the whole
+// federation.
 //
-// Backers are tracked per model name, not per release. The rule therefore still applies after a
-// release was pushed or rolled back. A backer also remains one if it misses a release, so the
-// required number does not halve with each release.
+// Backers are tracked per model name, not per release, so the rule still applies after an operator
+// has uploaded a model or rolled back. A node remains a backer even if it misses a release.
+// Otherwise the required number of nodes could halve with each release.
 
 // Backers tracks the nodes that have evaluated a model's releases and are neither revoked nor
 // absent for too long. At least half of them must evaluate a recurring job's new model before it is
@@ -28,14 +29,15 @@ type Backers struct {
 	// absence, in Unix milliseconds. An absence starts with the first run that the node misses. The
 	// value is 0 if the node is not absent.
 	Nodes map[string]int64 `json:",omitempty"`
-	// Count is the largest number of these nodes that had validation rows in a single run. The log
-	// does not record which nodes they were.
+	// Count is the largest number of backers (the nodes in Nodes) that had validation rows in any
+	// one run. The log records only how many nodes had such rows, not which ones.
 	Count int64 `json:",omitempty"`
-	// Short is the time since which too few of these nodes have evaluated the runs (see RunHeld).
-	// It is 0 if enough of them evaluated the last run.
+	// Short is the time, in Unix milliseconds, at which runs first went unreleased because too few
+	// backers had evaluated them (see RunHeld). It is 0 if enough backers evaluated the last run.
 	Short int64 `json:",omitempty"`
-	// Judged is the time of the last evaluated run. If the next run is late, the times in Nodes and
-	// Short are moved forward, so that the delay does not count as absence.
+	// Judged is the time at which the last run was evaluated, in Unix milliseconds. If the next run
+	// comes much later, nodes should not be considered absent for the whole gap. The times in Nodes
+	// and Short are then moved forward.
 	Judged int64 `json:",omitempty"`
 }
 
@@ -43,25 +45,27 @@ type Backers struct {
 // overrides it.
 const DefaultSeen = 24 * time.Hour
 
-// absenceTimeout returns how long a node must miss a job's runs before it is removed from the
-// model's [Backers], in milliseconds. The timeout is long enough to cover weekends and holidays.
+// absenceTimeout returns how long a node may miss a job's runs before its evaluation is no longer
+// required for a release, in milliseconds. After that time, the node is removed from the model's
+// [Backers]. The timeout is long enough to cover weekends and holidays.
 func absenceTimeout(spec *choirv1.JobSpec) int64 {
 	seen := cmp.Or(int64(min(spec.SeenMs, 1<<50)), DefaultSeen.Milliseconds())
 	return max(14*seen, 3*int64(spec.EveryMs))
 }
 
-// maxAbsenceStep returns the maximum amount by which a node's absence can grow between two
-// evaluated runs, in milliseconds. The limit ensures that a node misses at least four runs before
-// it is removed from the model's [Backers]. This holds even if the job was unapproved, failing or
-// on hold for a long time, or if the leader's clock has jumped.
+// maxAbsenceStep returns how much of the time between two evaluated runs may count towards a node's
+// absenceTimeout, in milliseconds. The limit ensures that a node misses at least four runs before
+// it is removed from the model's [Backers]. Without it, one long gap could remove the node, for
+// example if the job was on hold or the leader's clock jumped.
 func maxAbsenceStep(spec *choirv1.JobSpec) int64 { return (absenceTimeout(spec) + 2) / 3 }
 
 // backers returns a copy of a model's [Backers], the nodes that have evaluated its releases, as of
-// the given time. The copy omits nodes that are revoked or have been absent for too long. The left
-// result is the number of revoked nodes that were omitted.
+// the given time. The copy omits nodes that are revoked or have been absent for too long. The
+// second result is the number of revoked nodes that were omitted.
 //
-// Members of the job's fixed sets never time out. While one member is absent, the rest of its set
-// cannot report either, until an operator regroups the job.
+// Members of the job's fixed sets are never omitted for being absent. One absent member prevents
+// its whole set from reporting, so the other members would look absent too. This lasts until an
+// operator regroups the job.
 func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, left int64) {
 	b, known := s.Backers[spec.Model]
 	if !known {
@@ -93,7 +97,8 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 	return b, left
 }
 
-// excuse shortens all absences by ms milliseconds.
+// excuse moves the start of every node's absence forward by ms milliseconds, so that this time does
+// not count towards absenceTimeout. It moves b.Short forward too.
 func (b *Backers) excuse(ms int64) {
 	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
 		if b.Nodes[name] > 0 {
@@ -115,18 +120,20 @@ func (s *State) assumedBackers(spec *choirv1.JobSpec) Backers {
 	}
 	b.Count = r.Variants[0].Evaluation.Nodes
 	for _, name := range s.NodeNames() {
-		if s.Nodes[name].Spent > 0 { // the node has trained at least once
+		// Assume that every node that has ever trained has also evaluated the model.
+		if s.Nodes[name].Spent > 0 {
 			b.Nodes[name] = 0
 		}
 	}
 	return b
 }
 
-// A quorum counts how many of a model's earlier evaluators (see [Backers]) are present. It
-// considers only nodes that are eligible for the job.
+// A quorum counts how many of the nodes that evaluated a model's earlier releases (see [Backers])
+// are available to evaluate a new one. At least half of them are needed. Nodes that are not
+// eligible for the job are ignored.
 type quorum struct {
 	present, total int64
-	missing        []string // sorted
+	missing        []string // sorted names of the earlier evaluators that are unavailable
 }
 
 func (q quorum) reached() bool { return 2*q.present >= q.total }
@@ -145,13 +152,13 @@ func (s *State) quorum(b Backers, spec *choirv1.JobSpec, there map[string]bool) 
 	return q
 }
 
-// evaluators returns the nodes that count as having evaluated a job's run, and an estimate of how
-// many of them had validation rows. The measured argument is the number of actual participants that
-// had such rows.
+// evaluators returns the nodes that are credited with evaluating a job's run, and an estimate of
+// how many of them had validation rows. The measured argument is the number of actual participants
+// that had such rows.
 //
-// In a masked job, only members of complete fixed sets count. A round may invite only a sample of
-// the nodes. If it then reaches at least half of its goal, all nodes from which the sample was
-// drawn count.
+// A round may invite only a sample of the available nodes. If it receives at least half of the
+// updates that it aimed for, the nodes that were not sampled are credited too. In a masked job, a
+// member of a fixed set is credited only together with the rest of its set.
 func (j *Job) evaluators(
 	spec *choirv1.JobSpec, measured int64,
 ) (nodes map[string]bool, count int64) {
@@ -166,7 +173,9 @@ func (j *Job) evaluators(
 		return nodes, measured
 	}
 	others, own := r.Spare, len(nodes)
-	if r.Count >= spec.Goal { // the round did not wait for the remaining invited nodes
+	// The round closed as soon as it had enough updates, so slower nodes had no chance to respond.
+	// Credit every invited node.
+	if r.Count >= spec.Goal {
 		others = slices.Concat(others, r.Cohort)
 	}
 	maps.Copy(nodes, j.inWholeSets(others))
@@ -189,8 +198,9 @@ func (r *Round) counted() (names []string) {
 	return names
 }
 
-// inWholeSets returns the given nodes, except those whose fixed set has a member that is not among
-// them.
+// inWholeSets filters a list of nodes by the job's fixed sets. If any member of a set is missing
+// from the list, the other members of that set are dropped too. Nodes that belong to no set are
+// kept.
 func (j *Job) inWholeSets(names []string) map[string]bool {
 	nodes := map[string]bool{}
 	for _, name := range names {
@@ -206,7 +216,8 @@ func (j *Job) inWholeSets(names []string) map[string]bool {
 	return nodes
 }
 
-// noteSpare records the available nodes that an opening evaluation round does not invite.
+// noteSpare is called when an evaluation round opens. It records in r.Spare the nodes that were
+// available but not invited, so that they are not later treated as absent.
 func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte) {
 	if !t.tracksRunOutcomes() || r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || spec.Goal == 0 {
 		return
@@ -218,10 +229,11 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 	}
 }
 
-// recordEvaluators updates a model's [Backers] with the nodes that have evaluated a job's run. The
-// measured argument is the number of nodes that had validation rows. If too few of the earlier
-// evaluators participated, it returns the reason for not releasing the model. Otherwise it adds the
-// new evaluators to the Backers and returns nil.
+// recordEvaluators checks that enough of the nodes that evaluated a model's earlier releases (its
+// [Backers]) have also evaluated the job's new model. If too few have, it returns the reason for
+// not releasing the model. Otherwise it adds the run's evaluators to the Backers and returns nil.
+// In both cases, it records which backers were absent. The measured argument is the number of nodes
+// that had validation rows.
 func (t *transition) recordEvaluators(
 	j *Job, spec *choirv1.JobSpec, now, measured int64,
 ) *reasons.Reason {
@@ -234,7 +246,9 @@ func (t *transition) recordEvaluators(
 		b = Backers{}
 	}
 	q := t.quorum(b, spec, evaluators)
-	if len(q.missing) == 0 && count > 0 { // all are present, so b.Count may include nodes that left
+	// Every remaining backer has evaluated this run. b.Count may still include nodes that have
+	// since been revoked or no longer have validation rows, so lower it where justified.
+	if len(q.missing) == 0 && count > 0 {
 		if b.Short > 0 && now-b.Short >= absenceTimeout(spec) {
 			left = b.Count
 		}
@@ -265,9 +279,10 @@ func (t *transition) recordEvaluators(
 	return notReleased(reasons.New(reasons.TooFewBackers, q.present, q.total, j.quorumFix(spec, q)))
 }
 
-// ignoresEarlierEvaluators reports whether a recurring job may release a model without a quorum of
-// the nodes that evaluated earlier releases. It may if no release is served. It also may if the job
-// was submitted to replace a release, and the two cannot be compared.
+// ignoresEarlierEvaluators reports whether a recurring job is exempt from the rule that half of the
+// model's earlier evaluators (see [Backers]) must evaluate a new release. The job is exempt if no
+// release is served. It is also exempt if it was submitted to replace a release with which it
+// cannot be compared.
 func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	if spec.EveryMs == 0 || !j.Served.IsZero() {
 		return false
@@ -278,13 +293,16 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 }
 
 // WhyTooFew applies to a job whose last run was not released because too few nodes evaluated it
-// (see [RunHeld]). If there are still too few nodes present, it returns an explanation, and the
-// leader skips the next run to save the nodes the work. It returns "" if a run should take place.
+// (see [RunHeld]). If too few nodes are still online, another run would be wasted work. WhyTooFew
+// then returns an explanation, and the leader skips the run. It returns "" if the run should take
+// place.
 //
-// Absences are recorded only at the end of a run, so a run sometimes takes place without a quorum:
+// A missing node stops being required after a timeout, but absences are recorded only at the end of
+// a run. A run therefore takes place despite too few nodes in two cases:
 //
-//   - after every_ms, if the absence of one of the model's [Backers] has not been recorded yet;
-//   - after maxAbsenceStep, if one of the absent nodes could time out.
+//   - The job's interval (every_ms) has passed, and the absence of one of the model's [Backers] has
+//     not been recorded yet.
+//   - maxAbsenceStep has passed, and one of the missing nodes is subject to the timeout.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""

@@ -19,8 +19,8 @@ import (
 // This file handles rounds that sum only such values. In these rounds, each group is one fixed set.
 // A new group becomes a fixed set when the round is charged. See fixedsets.go for the other rounds.
 
-// WholeIn returns the job's fixed sets if the given round accepts only complete sets, so that one
-// missing member excludes its whole set. It returns nil if the round has no such restriction.
+// WholeIn applies to a round that sums each fixed set either completely or not at all. For such a
+// round, it returns the job's fixed sets. For any other round, it returns nil.
 func (j *Job) WholeIn(kind choirv1.RoundKind, round uint64) [][]string {
 	if j == nil || !j.Declared().WholeGroups(kind, round) {
 		return nil
@@ -44,7 +44,9 @@ func (j *Job) setsByNode() setsByNode {
 	return sets
 }
 
-// allow is like Job.Whole, but faster for commands that check many sets.
+// allow reports whether the nodes may be summed together: they must be exactly one fixed set, or
+// none of them may belong to a set. It is equivalent to Job.Whole, but faster when many lists of
+// nodes are checked.
 func (s setsByNode) allow(nodes []string) bool {
 	i := slices.IndexFunc(nodes, func(node string) bool { return s[node] != nil })
 	return i < 0 || slices.Equal(s[nodes[i]], nodes)
@@ -69,8 +71,9 @@ func (j *Job) Whole(nodes []string) bool {
 	return fixed == nil || slices.Equal(fixed, nodes)
 }
 
-// addFixedSet adds a fixed set to the job, unless the set existed before the command. The job must
-// be a copy that editJob returned.
+// addFixedSet records the given nodes as one of the job's fixed sets, unless they already form one.
+// The before argument holds the sets that existed before the current command. The job must be a
+// copy that editJob returned.
 func (j *Job) addFixedSet(before setsByNode, nodes []string) {
 	if before[nodes[0]] == nil {
 		j.Fixed = append(slices.Clip(j.Fixed), nodes)
@@ -82,9 +85,11 @@ func (j *Job) Missing(present func(node string) bool) []string {
 	return slices.Sorted(slices.Values(slices.DeleteFunc(slices.Concat(j.Fixed...), present)))
 }
 
-// Successors returns the nodes that belong to no fixed set but have inherited the rows of a set's
-// member, directly or through other nodes. These nodes must wait until the job is regrouped. If
-// they formed a new set, its sum could be subtracted from the sum of the existing set.
+// Successors returns the nodes that have taken over the rows of a member of a fixed set, but belong
+// to no set themselves. The rows may have passed through other nodes on the way.
+//
+// These nodes may not participate until the job is regrouped. If they formed a new set, the same
+// rows would appear in two different sums, and subtracting the sums could reveal individual values.
 func (s *State) Successors(j *Job) map[string]bool {
 	if j == nil || len(s.Ledger.Successions) == 0 {
 		return nil
@@ -118,7 +123,9 @@ func (s *State) linkedBySuccession(nodes []string) map[string]bool {
 // Nodes without a set are invited after them, if there are enough to form a new set.
 func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) ([]string, error) {
 	isFree := func(node string) bool { _, ok := slices.BinarySearch(free, node); return ok }
-	fixed, whole := map[string]bool{}, map[string][]string{} // whole is keyed by first member
+	// The fixed map marks every node that belongs to a fixed set. The whole map holds the sets
+	// whose members are all available, keyed by the name of the first member.
+	fixed, whole := map[string]bool{}, map[string][]string{}
 	var firsts, cohort []string
 	for _, g := range j.Fixed {
 		for _, node := range g {
@@ -130,8 +137,8 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 	}
 	want := Invite(spec)
 	for len(firsts) > 0 && len(cohort) < want {
-		// Assume that every set has the maximum size, so that this pass does not draw more sets
-		// than are needed.
+		// Choose more sets at random to fill the cohort. To avoid choosing too many, assume that
+		// each set has the maximum size. The loop repeats if the cohort is still too small.
 		drawn := fedavg.Cohort(seed, firsts, (want-len(cohort)-1)/secagg.MaxGroup+1)
 		for _, first := range drawn {
 			if len(cohort)+len(whole[first]) <= MaxMasked {
@@ -156,7 +163,8 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 	return cohort, nil
 }
 
-// checkFixedSets rejects fixed sets in a snapshot that Apply could not have produced.
+// checkFixedSets validates the fixed sets of a job that was loaded from a snapshot. It rejects
+// values that Apply could never have produced.
 func (j *Job) checkFixedSets() error {
 	for _, s := range j.Best.Sets {
 		if s.Examples < 1 {

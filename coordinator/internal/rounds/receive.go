@@ -13,7 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Ingest receives, spools and verifies one update, and passes it to the attempt's Collector.
+// Ingest receives one update from a node, buffers it and verifies it. It then passes the update to
+// the attempt's Collector, which commits updates in batches.
 func (rs *Rounds) Ingest(
 	stream choirv1.Nodes_UploadServer, s *state.State, key attempt.ID, node string,
 	h *choirv1.UploadHeader,
@@ -46,8 +47,8 @@ func (rs *Rounds) Ingest(
 	return added, err
 }
 
-// RecordConflict receives an update that differs from the one already counted for the node. If the
-// node really signed both, it records an incident.
+// RecordConflict handles a node that uploads a second, different update to the same attempt. It
+// verifies the second update and, if the node really signed it, records an incident.
 func (rs *Rounds) RecordConflict(
 	stream choirv1.Nodes_UploadServer, s *state.State, key attempt.ID, node string,
 	h *choirv1.UploadHeader,

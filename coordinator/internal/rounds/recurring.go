@@ -15,12 +15,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// scheduleCheckInterval is how often the leader checks whether a job's next run is due. It polls
-// because the system clock may be changed in the meantime.
+// scheduleCheckInterval is how often the leader checks whether a recurring job's next run is due.
+// The leader polls instead of setting one long timer, because someone may change the system clock
+// while it waits.
 const scheduleCheckInterval = time.Second
 
-// awaitNextRun starts an idle job's next run if it is due by this coordinator's clock, or if the
-// last run calls for a trial. Otherwise it waits briefly and returns.
+// awaitNextRun starts the next run of an idle recurring job if that run is due by this
+// coordinator's clock. It starts a trial earlier if the last run's results suggest one. Otherwise
+// it waits for at most scheduleCheckInterval and returns.
 func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) error {
 	s, now := rs.Replica.State(), rs.Config.Now().UnixMilli()
 	plan, ok := rs.trialOf(ctx, s, j, now)
@@ -58,7 +60,8 @@ func (rs *Rounds) WhyCannotRun(ctx context.Context, s *state.State, j *state.Job
 	if err != nil {
 		return "", err
 	}
-	const term = 1 // any term works, because the result is discarded
+	// The command is only applied to a throwaway copy of the state, so any Raft term will do.
+	const term = 1
 	cmd := state.Again(j.Name, j.Wakes, term)
 	if cmd.GetControlJob().Baseline, err = rs.baseline(ctx, p, j.Updated != nil); err != nil {
 		return "", err
@@ -86,7 +89,8 @@ func (rs *Rounds) trialOf(
 	return plan, ok && rs.mayPlan(ctx, s, j)
 }
 
-// scheduledPlan returns the plan of a run that is due.
+// scheduledPlan returns the plan for a recurring job's regular run, such as which range of rows to
+// train on. It returns the zero Plan if the job may not use plans.
 func (rs *Rounds) scheduledPlan(
 	ctx context.Context, s *state.State, j *state.Job, now int64,
 ) review.Plan {
@@ -94,23 +98,30 @@ func (rs *Rounds) scheduledPlan(
 		return review.Plan{}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
-	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due) // the zero value would mean "no plan"
+	// This is a regular run, not a trial. Always give a reason (Why), because a Plan with no field
+	// set would be read as "this run has no plan".
+	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due)
 	return plan
 }
 
 // mayPlan reports whether a job's next run may follow a run plan, such as training on a window of
-// recent rows. Sums over different windows can be subtracted from each other, just like renewed
-// statistics. A masked job may therefore use plans only if its job terms allow renewing statistics.
+// recent rows.
+//
+// Plans have a privacy cost: subtracting the sums over two different windows reveals extra
+// information about the rows. Collecting statistics a second time has the same risk. A masked job
+// may therefore use plans only if its job terms allow it to collect new statistics.
 func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
 	spec := j.MustSpec()
 	return s.RunsByPlan(j) && j.MayRenew() && !skipsPlansFor(s, spec,
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
 }
 
-// skipsPlansFor reports whether a job does without run plans so that its older nodes can keep
-// participating. There is one exception: if the served release was trained on recent rows only, a
-// run on all rows would undo that. The job then excludes the older nodes instead, provided that
-// enough other nodes remain.
+// skipsPlansFor reports whether a job should train on all rows, without a run plan, for the sake of
+// nodes that are too old to support plans. The older argument lists these nodes.
+//
+// The job normally does so, with one exception. If the served release was trained on recent rows
+// only, a run on all rows would bring the outdated rows back. The job then keeps its plans and
+// excludes the old nodes, provided that enough other nodes remain.
 func skipsPlansFor(s *state.State, spec *choirv1.JobSpec, older []string) bool {
 	served, _ := s.Baseline(spec)
 	return len(older) > 0 && (served.Train == review.Window{} || dependsOnNodes(s, spec, older))
@@ -122,8 +133,9 @@ func dependsOnNodes(s *state.State, spec *choirv1.JobSpec, nodes []string) bool 
 	return len(nodes) > 0 && others < max(len(nodes), int(spec.MinimumCohort))
 }
 
-// olderNodes returns the nodes that could participate in a job but whose protocol version does not
-// support run plans.
+// olderNodes returns the nodes that are eligible for a job but run a version of choir that is too
+// old for run plans. A run plan changes how a recurring job trains, for example by limiting it to
+// recent rows.
 func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []string {
 	return slices.DeleteFunc(s.Eligible(spec), func(name string) bool {
 		one := all[name]
@@ -132,9 +144,10 @@ func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []
 	})
 }
 
-// CheckPlan returns an error if a node's version of choir is too old for a job's current run. Such
-// a node would ignore the run's plan: it would read all its rows and count rounds from the start of
-// the job. The speaks argument is the node's protocol version, or 0 for an absent node.
+// CheckPlan returns an error if a job's current run has a plan (such as training on recent rows
+// only) and a node is too old to follow it. Such a node would read all its rows, and would count
+// rounds from the start of the job instead of the run. The speaks argument is the node's protocol
+// version, or 0 if the node is offline.
 func CheckPlan(j *state.Job, speaks uint32) error {
 	if j.Began == 0 {
 		return nil
@@ -173,9 +186,10 @@ func (rs *Rounds) DescribeRun(
 	}
 }
 
-// WhyUnplanned returns status notes that explain why a recurring job cannot adapt to the newest
-// rows, or cannot do so on all nodes, and how to fix that. It returns nil if there is no such
-// problem, or if the job does not support run plans at all.
+// WhyUnplanned returns notes for the status of a recurring job that cannot adapt to concept drift,
+// for example by training on recent rows only. The notes give the cause and the fix. They also
+// cover a job that adapts but must exclude outdated nodes. WhyUnplanned returns nil if there is no
+// such problem, or if this kind of job never adapts.
 func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string {
 	spec := j.MustSpec()
 	switch {

@@ -24,7 +24,9 @@ type roundResult struct {
 func (rs *Rounds) storeResult(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
-	var background sync.WaitGroup // hash concurrently; a processor is free while the nodes wait
+	// Hash the sum in the background while the result is computed. The nodes are only waiting at
+	// this point, so a processor is free.
+	var background sync.WaitGroup
 	background.Go(func() { all.digest = all.sum.Digest() })
 	defer background.Wait()
 	j := rs.Replica.State().Jobs[job]
@@ -73,7 +75,9 @@ func (rs *Rounds) storeStatistics(
 func (rs *Rounds) storeNextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
-	memory.Release(4 * p.Network.Size()) // free the buffers used to build the sum
+	// Summing the updates left large unused buffers. Return that memory to the operating system
+	// before loading the model.
+	memory.Release(4 * p.Network.Size())
 	global, err := rs.LoadModel(ctx, r.Model)
 	if err != nil {
 		return m, err
@@ -86,7 +90,9 @@ func (rs *Rounds) storeNextModel(
 		return m, err
 	}
 	all.underflowPPM = roundUnderflow(p, r, all.sum)
-	if r.Masks == nil { // in a masked round, unmask has already set the next quantisation steps
+	// Choose the step sizes of the next round's quantisation grid. A masked round skips this,
+	// because it has already chosen them while unmasking its groups.
+	if r.Masks == nil {
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
 	if m.model, err = rs.storeModel(ctx, global); err != nil || len(kept) == 0 {
@@ -96,8 +102,8 @@ func (rs *Rounds) storeNextModel(
 	return m, err
 }
 
-// nextModel combines a round's updates into the next global model. It modifies the strategy's state
-// (kept) in place.
+// nextModel combines a round's updates into the next global model. The kept argument is the state
+// that the strategy carries from round to round; nextModel modifies it in place.
 func (rs *Rounds) nextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
 	kept [][]float32,
@@ -133,8 +139,8 @@ func (rs *Rounds) nextModel(
 	return next, nil
 }
 
-// stepFailed calls Config.StepFailed when an attempt's updates did not yield a model. It returns
-// the error that abandons the attempt.
+// stepFailed handles an attempt whose updates could not be combined into a new model. It calls the
+// Config.StepFailed callback, and returns an error that makes the leader abandon the attempt.
 func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, err error) error {
 	if f := rs.Config.StepFailed; f != nil && ctx.Err() == nil {
 		f(job, r, err)
@@ -142,7 +148,9 @@ func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, er
 	return abandon(err)
 }
 
-// trustedUpdate returns FLTrust's trusted update, which the coordinator computes itself.
+// trustedUpdate returns the reference update for the FLTrust strategy, which weights each node's
+// update by its similarity to this reference. The coordinator computes the reference itself, from
+// public rows.
 func (rs *Rounds) trustedUpdate(
 	ctx context.Context, a *fedavg.Algorithm, w fedavg.Work,
 ) (*fedavg.Update, error) {

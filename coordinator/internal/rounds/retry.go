@@ -7,9 +7,10 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// failureTime returns the timestamp for a command that may make a job fail. A recurring job
-// schedules its retry from this time. The result is 0 for other jobs. It is also 0 while the
-// federation has older coordinators, which would reject the timestamp.
+// failureTime returns the current time in Unix milliseconds, for use in a Raft command that may
+// make a job fail. A recurring job needs this time to schedule its retry. failureTime returns 0 if
+// the job is not recurring. It also returns 0 while some coordinators run an older version, because
+// they would reject a command with this time.
 func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	j := s.Jobs[job]
 	if j == nil || j.MustSpec().EveryMs == 0 || !protocol.RunOutcomes.In(s.Speaks()) {

@@ -10,12 +10,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// reviewed returns the candidate models that nodes will review in a planned evaluation round. In a
-// review, a node compares the candidates row by row.
+// reviewed selects the candidate models that nodes will compare row by row in an evaluation round,
+// and returns their indexes. This comparison is called a review.
 //
-// An older node sends no review. In an unmasked round, the missing review counts as zeros. In a
-// masked round, that node's update would be shorter than the others, so there is no review if the
-// round may invite an older node.
+// Nodes with an older version of choir send no review. That is harmless in an unmasked round, where
+// a missing review is read as zeros. In a masked round, all updates must have the same length.
+// reviewed therefore returns nil if a masked round may invite such a node.
 func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint32 {
 	s := rs.Replica.State()
 	j := s.Jobs[plan.Key.Job]
@@ -41,8 +41,8 @@ func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint3
 	return reviewed
 }
 
-// reviewOf extracts the review from a round's sum. It returns nil if there is no review that may be
-// published.
+// reviewOf extracts the review (the nodes' row-by-row comparison of the candidate models) from the
+// sum of a round's updates. It returns nil if the round has no review that may be published.
 func (rs *Rounds) reviewOf(
 	j *state.Job, r *state.Round, sum *fedavg.Sum,
 ) (*choirv1.Review, error) {
@@ -64,8 +64,9 @@ func (rs *Rounds) reviewOf(
 	return read.Message(), nil
 }
 
-// addDistances adds to a round's published evaluations how far each variant's predictions deviate
-// from those of the float32 model. Nodes send these distances with the review.
+// addDistances records in each variant's evaluation how far the variant's predictions deviate from
+// those of the float32 model. It reads these distances from the sum of the round's updates. Nodes
+// send them only in rounds that compare models row by row.
 func (rs *Rounds) addDistances(
 	j *state.Job, r *state.Round, sum *fedavg.Sum, to []*choirv1.EvaluationSum,
 ) error {

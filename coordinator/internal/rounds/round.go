@@ -11,15 +11,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// round runs one attempt at one round of a job, starting from the step that the Raft log has
-// reached. A new leader calls the same function and skips the committed steps. Statistics, training
-// and evaluation rounds differ only in their payload.
+// round runs one attempt at one round of a job. It skips the steps that are already committed to
+// the Raft log, so a new leader can call it to finish an attempt that the previous leader started.
+// Statistics, training and evaluation rounds all follow these steps; they differ only in what the
+// updates contain.
 func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
-	r, err := rs.open(ctx, term, job) // steps 1-3: plan, open, and invite nodes through their polls
+	// Steps 1 to 3: plan the round, commit its opening, and invite the nodes. Each invited node
+	// receives its task in the reply to its poll.
+	r, err := rs.open(ctx, term, job)
 	if err != nil {
 		return err
 	}
-	updates := rs.aggregationOf(job, r)          // masked or unmasked
+	// Choose how updates are summed: with or without secure aggregation.
+	updates := rs.aggregationOf(job, r)
 	if err := updates.collect(ctx); err != nil { // step 4: wait while all coordinators receive updates
 		return err
 	}
@@ -31,7 +35,8 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 		return err
 	}
 	defer done()
-	// Step 6: merge the committed batches, and charge the privacy budget before the sum is used.
+	// Step 6: add up the committed batches of updates. The round's cost is deducted from the nodes'
+	// privacy budgets before the sum is used.
 	counted, err := updates.combine(ctx)
 	if err != nil {
 		return err
@@ -67,7 +72,9 @@ func (rs *Rounds) open(ctx context.Context, term uint64, job string) (*state.Rou
 		&choirv1.Command{Body: &choirv1.Command_OpenRound{OpenRound: plan}}); err != nil {
 		return nil, err
 	}
-	rs.Replica.AnnounceCommit() // invited nodes' polls are waiting at other coordinators
+	// The invited nodes may be polling other coordinators. Notify those coordinators of the new
+	// round immediately, so that they can hand out the tasks without delay.
+	rs.Replica.AnnounceCommit()
 	r := rs.Replica.State().Jobs[job].Active()
 	if r == nil {
 		return nil, fmt.Errorf("open round %d of job %s: %w", plan.Key.Round, job, state.ErrStale)
@@ -80,7 +87,8 @@ func (rs *Rounds) Latest(job string, r *state.Round) *state.Round {
 	return rs.Replica.State().Jobs[job].Find(r.Number, r.Attempt)
 }
 
-// cut ends the collection of updates. Only updates committed before this log entry count.
+// cut commits a Raft entry that stops the round from accepting updates. The round's result includes
+// only the updates that were committed before this entry.
 func (rs *Rounds) cut(ctx context.Context, job string, r *state.Round, a aggregation) error {
 	if rs.Latest(job, r).Phase != state.PhaseOpen {
 		return nil
@@ -129,8 +137,9 @@ func (rs *Rounds) close(
 		cmd.Sets = all.sets
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && sum.Cut.Updates >= int64(spec.MinimumCohort) {
-		// With fewer updates, the fraction of coordinates that were outside the quantisation grid
-		// would reveal too much about individual nodes.
+		// Publish the fraction of coordinates that were outside the quantisation grid. This is done
+		// only if at least a minimum cohort of updates contributed to it, because it would
+		// otherwise reveal too much about individual nodes.
 		cmd.CutPpm = sum.CutMillionths()
 	}
 	return rs.ProposeAsLeader(ctx,

@@ -41,24 +41,27 @@ type Config struct {
 	BatchDelay   time.Duration // maximum time that an update waits for its batch to fill
 
 	Algorithm jobspec.Builder // overrides the algorithm in the job's specification; may be nil
-	// Available reports whether a node is present in a round of an experiment. It is nil outside
-	// experiments.
+	// Available lets an experiment simulate nodes that are offline. It reports whether the node is
+	// online in the given round. It is nil outside experiments.
 	Available func(job string, round uint64, node string) bool
-	// Trusted returns FLTrust's trusted update. If it is nil, the leader computes the update by
-	// training on the job's public rows.
+	// Trusted returns the reference update against which the FLTrust strategy scores the nodes'
+	// updates. If Trusted is nil, the leader computes the reference by training on the job's public
+	// rows.
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
 	// StepFailed, if not nil, is called when an attempt's updates do not yield a model.
 	StepFailed func(job string, r *state.Round, err error)
 	// Shared, if not nil, is called on the leader once a masked round's secret shares have been
 	// committed.
 	Shared func(job string, r *state.Round, roster *secagg.Roster, shares []secagg.Messages)
-	// Answered, if not nil, is called for each verified response in the unmask step.
+	// Answered, if not nil, is called each time a node's response to a request for its secret
+	// shares has been verified. The leader uses these shares to unmask the sum of a masked round.
 	Answered func(job string, r *state.Round, node string, answer []byte)
 	Memory   int64 // bytes that the coordinator may use; 0 if unknown
 
 	// Spooled, if not nil, is called for each verified update.
 	Spooled func(job string, r *state.Round, node string)
-	// CountUpdates counts updates by outcome: "committed", "given_up" or "refused".
+	// CountUpdates is a callback for monitoring. It adds a number of updates to the counter for
+	// their outcome, which is "committed", "given_up" or "refused".
 	CountUpdates func(outcome string, updates int)
 }
 
@@ -79,7 +82,7 @@ type Rounds struct {
 	*cluster.Proposer
 	Config   Config
 	blobs    *blobs.Store
-	epochs   *keyring.Keyring // decrypts what nodes encrypt to this coordinator
+	epochs   *keyring.Keyring // this coordinator's epoch keys, which decrypt the nodes' updates
 	tasks    *tasks.Group
 	presence *presence.Tracker
 	intake   *intake.Intake
@@ -99,11 +102,15 @@ type Rounds struct {
 	waits        waitTimes
 	diskFailed   func(error) // logs a failure to write a blob, rate-limited
 
-	lastStored atomic.Pointer[knownWeights] // digests of the model that was stored last
+	// The lastStored field caches the digest of the weights in the most recently stored model, so
+	// that the file need not be read again to compute it.
+	lastStored atomic.Pointer[knownWeights]
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector
-	leftOut    map[string]string // each job's excluded nodes, as last logged
+	// The leftOut map holds, for each job, the text that was last logged about the nodes that the
+	// job excludes.
+	leftOut map[string]string
 }
 
 // New returns the Rounds of a coordinator. It starts no goroutines.

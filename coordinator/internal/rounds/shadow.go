@@ -13,10 +13,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// storeShadow updates the shadow model. This is an approximation of the global model that nodes
-// train from, and that they keep up to date by downloading small differences. storeShadow moves the
-// round's starting model towards the new global model (made), and stores both the result and the
-// difference. It returns nil if the next round trains from the exact model instead.
+// storeShadow updates the shadow model after a training round. The shadow model is an approximation
+// of the global model. Nodes train from it, because they can keep it up to date by downloading
+// small differences instead of whole models.
+//
+// storeShadow moves the round's starting model towards the new global model, whose digest is made.
+// It stores both the result and the difference. It returns nil if the next round trains from the
+// exact model instead.
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
@@ -28,7 +31,9 @@ func (rs *Rounds) storeShadow(
 	}
 	defer memory.Release(4 * p.Network.Size())
 	file, err := rs.mutableBlob(ctx, r.Start())
-	if err != nil { // nodes download the exact model instead, and later differences build on it
+	// Without the previous shadow model, no difference can be computed. The round still succeeds:
+	// nodes download the exact model, and later differences are relative to that model.
+	if err != nil {
 		rs.Config.Log.Warn("cannot load the shadow model; nodes will download the full model",
 			"job", p.spec.Name, "error", err)
 		return nil, ctx.Err()
@@ -41,7 +46,9 @@ func (rs *Rounds) storeShadow(
 	if !ok {
 		return nil, nil
 	}
-	id, err := rs.storeUncached(ctx, file) // most nodes download only the difference
+	// Do not cache the whole shadow model in memory, because most nodes download only the
+	// difference.
+	id, err := rs.storeUncached(ctx, file)
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +57,9 @@ func (rs *Rounds) storeShadow(
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
 }
 
-// storeEdits stores the exact difference between a round's starting model and the new model (made).
-// No approximation is needed, so the new model also serves as the shadow model; see storeShadow.
+// storeEdits stores the exact difference between a round's starting model and its new model, whose
+// digest is made. It is used for tree models. Nodes apply the difference instead of downloading the
+// whole model. Unlike storeShadow, it needs no separate approximation of the model.
 func (rs *Rounds) storeEdits(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {

@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Describe adds to a job's status what its open round is waiting for and, for masked rounds, the
-// leader's report on them.
+// Describe adds to a job's status which nodes the open round is waiting for. For a masked round, it
+// also adds details that only the leader has, such as the nodes that were excluded.
 func (rs *Rounds) Describe(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
@@ -63,9 +63,9 @@ func (rs *Rounds) Describe(
 // count as slow.
 const slowAfter = 5 * time.Second
 
-// slowNodes returns the least advanced of the nodes that an open round is still waiting for, and
-// the total number of such nodes. It modifies the given list of nodes that have not responded
-// (silent).
+// slowNodes finds the nodes that are delaying an open round. The silent argument lists the nodes
+// that have not responded yet, and is modified. slowNodes returns the slow nodes that have made the
+// least progress, and the total number of slow nodes.
 func (rs *Rounds) slowNodes(
 	ctx context.Context, s *state.State, job string, r *state.Round, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {

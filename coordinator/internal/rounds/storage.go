@@ -13,9 +13,9 @@ import (
 	"choir.example/model"
 )
 
-// StoreBlob stores body on a quorum, caches it in memory for nodes to download, and returns its ID.
-// If the leader cannot write to its own disk, it transfers leadership to another coordinator, which
-// resumes from the Raft log.
+// StoreBlob stores body on a majority of the coordinators, caches it in memory for nodes to
+// download, and returns its ID. If the leader cannot write to its own disk, it gives up leadership.
+// The new leader then resumes the round from the Raft log.
 func (rs *Rounds) StoreBlob(ctx context.Context, body []byte) (state.Digest, error) {
 	id, err := rs.storeUncached(ctx, body)
 	if err == nil {
@@ -32,16 +32,20 @@ func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Dige
 		id = raw
 		if own := (*blobs.LocalDiskError)(nil); errors.As(err, &own) {
 			rs.diskFailed(err)
-			_ = rs.Replica.StepDown() // if this is the only voter, it stays leader and retries
+			// Let a coordinator with a working disk take over. Stepping down fails if there is no
+			// other coordinator; this one then stays leader and retries the write.
+			_ = rs.Replica.StepDown()
 		}
 		return err
 	})
 	return id, err
 }
 
-// storeModel encodes a model and stores it on a quorum.
+// storeModel encodes a model and stores it on a majority of the coordinators.
 func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest, error) {
-	memory.Release(4 * len(m.Params)) // free the buffers used to compute the model
+	// Computing the model left large unused buffers. Return that memory to the operating system
+	// before encoding the model.
+	memory.Release(4 * len(m.Params))
 	defer memory.Release(4 * len(m.Params))
 	body, err := encode(m)
 	if err != nil {

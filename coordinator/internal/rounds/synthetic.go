@@ -15,10 +15,10 @@ const (
 	syntheticValues = 1 << 24
 )
 
-// syntheticExamples samples rows from a model's statistics, and labels from the model's
-// predictions. Metrics on these rows measure how far a variant deviates from the model, not how
-// accurate either is. They spend no privacy budget, because they are derived from the model file
-// alone.
+// syntheticExamples generates rows from a model's column statistics, and samples their labels from
+// the model's own predictions. Metrics on these rows therefore show how far a variant deviates from
+// the model, not how accurate it is on real data. Generating the rows spends no privacy budget,
+// because only the model file is read.
 func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	outputs := m.Network.Outputs()
 	y = make([]float32, min(syntheticRows, 1+syntheticValues/(m.Schema.Features()+outputs)))
@@ -40,9 +40,12 @@ func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	return x, y
 }
 
-// residualDeviation estimates the standard deviation of a standardised label around the model's
-// prediction, which is the first output of each row. The result is at least 0.1, because quality
-// gates are relative to the model's error, which must therefore be non-zero.
+// residualDeviation estimates how much noise to add to a regression model's predictions to obtain
+// realistic synthetic labels. The result is a standard deviation, for a label that is standardised
+// to variance 1. Each row's prediction is its first output.
+//
+// The result is at least 0.1. Quality gates are relative to the model's error, so that error must
+// not be zero.
 func residualDeviation(answers []float32, outputs int) float64 {
 	squares := 0.0
 	for i := 0; i < len(answers); i += outputs {

@@ -33,7 +33,8 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	return t
 }
 
-// IsGrouped reports whether a round is masked and its groups have been committed.
+// IsGrouped reports whether a round uses secure aggregation and has already committed which nodes
+// form each group.
 func IsGrouped(r *state.Round) bool { return r.Masks != nil && r.Masks.Step > stepKeys }
 
 // IsPreparing reports whether a round is masked and does not accept updates yet.
@@ -41,9 +42,12 @@ func IsPreparing(r *state.Round) bool {
 	return r != nil && r.Masks != nil && !r.Over() && r.Masks.Step < stepInput
 }
 
-// KeepsUpdate reports whether a finished round's result includes a node's update, assuming that the
-// round accepted one. If the per-node details of a masked round have been pruned, it returns true
-// only if the round included all accepted updates.
+// KeepsUpdate reports whether a finished round used a node's update in its result. The caller must
+// already know that the round accepted the update. An accepted update is still unused if the round
+// was abandoned or the node's group could not be unmasked.
+//
+// Old masked rounds no longer list their nodes. For such a round, KeepsUpdate returns true only if
+// every accepted update was used.
 func KeepsUpdate(r *state.Round, node string) bool {
 	if r.Masks != nil && r.Accepted != nil {
 		return r.Counts(node)
@@ -52,7 +56,8 @@ func KeepsUpdate(r *state.Round, node string) bool {
 	return r.Phase == state.PhaseClosed && t.Counted == t.Survivors
 }
 
-// Blobs lists the blobs that a round needs only until it is over.
+// Blobs lists a round's temporary blobs, such as its batches of updates and its secret shares. The
+// round no longer needs them once it has ended.
 func Blobs(r *state.Round) []state.Digest {
 	ids := append([]state.Digest{r.Strategy, r.Shadow}, r.Candidates...)
 	for _, b := range r.Batches {

@@ -7,10 +7,12 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// roundUnderflow returns the value of CloseRound.erased_ppm for a training round: the fraction of
-// the update that quantisation rounded to zero. Only rounding to the nearest integer has this
-// problem. Stochastic rounding preserves small changes on average, and tallies (unweighted sums
-// such as tree histograms) are not rounded.
+// roundUnderflow returns the fraction of a training round's summed update that quantisation rounded
+// to zero, in parts per million. The leader commits it as CloseRound.erased_ppm.
+//
+// The result is 0 unless the job rounds to the nearest integer, because only that method loses
+// small changes. Stochastic rounding preserves them on average, and unweighted sums such as tree
+// histograms are not rounded.
 func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	tally := family.Of(p.Network.Family()).Tally(family.RoundInRun(r.Number, p.Began), p.Recount)
 	if !protocol.UpdateCodec.In(r.Protocol) || p.Stochastic || p.Adaptive || tally != nil {

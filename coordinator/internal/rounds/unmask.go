@@ -22,33 +22,46 @@ import (
 )
 
 const (
-	// wrongShareGrace is how long a group that received an invalid share waits for one more
-	// response. It is long enough for a 64 kbit/s connection.
+	// wrongShareGrace is how long the leader waits for one more node's secret shares after an
+	// invalid share has prevented it from unmasking a group. This is long enough for a node with a
+	// 64 kbit/s connection.
 	wrongShareGrace = 10 * time.Second
-	// readRetry is how often a waiting round retries reading the blobs that a group needs.
+	// readRetry is how often the leader tries again to unmask a group whose blobs could not be
+	// read.
 	readRetry = 5 * time.Second
 )
 
-// unmasking tracks the progress of unmasking the groups of a round whose budget has been charged.
+// unmasking tracks the leader's progress in unmasking each group of a masked round. At this stage,
+// the round's cost has already been deducted from the nodes' budgets.
 type unmasking struct {
 	maskedAggregation
-	round     *state.Round
-	localSums map[state.Digest]PartialSum // cached batch sums; each is used only once
+	round *state.Round
+	// The localSums map holds the batch sums that this coordinator still has in memory, by batch
+	// ID. A sum is removed from the map when it is used.
+	localSums map[state.Digest]PartialSum
 
 	mu sync.Mutex // guards localSums and the fields below while groups are unmasked
-	// needs holds the number of responses that each group needs for its next try. It is 0 for a
-	// group that is unmasked or has failed.
-	needs     []int
-	all       roundUpdates
-	needsMore bool  // a group needs another response because a share was invalid
-	cause     error // why a group failed
+	// The needs slice holds, for each group, how many members must have sent their secret shares
+	// before the leader next tries to unmask the group. The value is 0 if the group is already
+	// unmasked or has failed permanently.
+	needs []int
+	all   roundUpdates
+	// The needsMore flag is true if a group received an invalid secret share, and therefore needs
+	// the shares of one more member.
+	needsMore bool
+	cause     error // the most recent error from unmasking a group
 
-	withheld []string // survivors that sent no evaluation for their fixed set
+	// The withheld list names the nodes whose update was accepted but contained no evaluation for
+	// their fixed set.
+	withheld []string
 }
 
-// unmask collects the survivors' secret shares and returns the total of the groups that could be
-// unmasked. If these groups have fewer updates than the minimum cohort, the round is void. If a
-// void round would end the job, unmask waits for more shares instead.
+// unmask collects secret shares from the nodes whose updates were accepted, and uses them to unmask
+// each group. It returns the sum over all groups that could be unmasked.
+//
+// If these groups contain fewer updates than the minimum cohort, the round is void and produces no
+// model. Some jobs cannot continue after a void round. For such a job, unmask keeps waiting for
+// more shares instead.
 func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUpdates, error) {
 	if err := m.transferLeadership(ctx, r); err != nil {
 		return nil, err
@@ -82,13 +95,16 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 	if r.Masks.Apart() {
 		u.explainSets()
 	}
-	slices.SortStableFunc(u.all.sets, // groups finish unmasking in arbitrary order
+	// Groups are unmasked in parallel and finish in any order, so sort their evaluations by group.
+	slices.SortStableFunc(u.all.sets,
 		func(a, b *choirv1.SetEvaluation) int { return cmp.Compare(a.Group, b.Group) })
 	return &u.all, nil
 }
 
-// transferLeadership hands leadership to another coordinator if this one cannot decrypt the round's
-// shares and a coordinator that can is reachable.
+// transferLeadership handles a leader that cannot decrypt the round's secret shares, and therefore
+// cannot unmask the sum. It hands leadership to a reachable coordinator that has one of the round's
+// keys. It does nothing if this coordinator can decrypt the shares, or if no such coordinator is
+// reachable.
 func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Round) error {
 	s := m.Replica.State()
 	if m.CanDecrypt(s, r) {
@@ -105,8 +121,9 @@ func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Roun
 	return nil
 }
 
-// wait unmasks groups as their responses arrive. It returns when the minimum cohort is reached,
-// when it can no longer be reached, or when the job ends or is being stopped.
+// wait unmasks further groups as their members' secret shares arrive. It returns once the unmasked
+// groups contain at least a minimum cohort of updates, or once that has become impossible. It also
+// returns if the job ends or is being stopped.
 func (u *unmasking) wait(ctx context.Context) error {
 	again := time.NewTicker(readRetry)
 	defer again.Stop()
@@ -145,7 +162,8 @@ func (u *unmasking) count() (counted, open int) {
 	return counted, open
 }
 
-// missing lists the survivors that have not responded in the groups that are still masked.
+// missing lists the nodes whose secret shares the leader is still waiting for. It considers only
+// nodes with an accepted update, in groups that are still masked.
 func (u *unmasking) missing() (nodes []string) {
 	for i, g := range u.round.Masks.Groups {
 		if u.needs[i] > 0 {
@@ -156,12 +174,15 @@ func (u *unmasking) missing() (nodes []string) {
 	return nodes
 }
 
-// tryGroups unmasks the groups that have enough responses, in parallel on all processors.
+// tryGroups unmasks every group for which enough members have sent their secret shares. It
+// processes the groups in parallel.
 func (u *unmasking) tryGroups(ctx context.Context) error {
 	u.needsMore = false
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(runtime.GOMAXPROCS(0))
-	if u.Memory.isLarge(u.job) { // each group being unmasked needs memory for its own sums
+	// Each group needs its own model-sized buffers while it is unmasked. For a large model, save
+	// memory by unmasking one group at a time.
+	if u.Memory.isLarge(u.job) {
 		work.SetLimit(1)
 	}
 	for group, need := range slices.Clone(u.needs) {
@@ -200,7 +221,9 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 		return u.all.sum.Merge(sum)
 	case few && uint64(answers.Senders()) != u.round.Masks.Groups[group].Survivors:
 		u.needs[group], u.needsMore = answers.Senders().Len()+1, true
-	default: // a blob that is unreadable now may become readable later
+	// The group could not be unmasked. Give up on it only if its sum is invalid or it has too few
+	// valid shares. Other errors, such as an unreadable blob, may be temporary.
+	default:
 		u.cause = fmt.Errorf("group %d: %w", group+1, failure)
 		if bad || few {
 			u.needs[group] = 0
@@ -211,9 +234,11 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	return nil
 }
 
-// unmaskGroup merges a group's batches and removes the masks. Some rounds sum evaluations
-// separately for each fixed set. In such a round, the group's sum includes the evaluations of its
-// complete sets, and the second result holds the sum of each of these sets.
+// unmaskGroup adds up a group's batches of updates and removes the masks.
+//
+// Some rounds sum evaluations separately for each fixed set. In such a round, the group's sum
+// includes a set's evaluations only if all members of the set contributed. The second result then
+// holds one sum for each such set.
 func (u *unmasking) unmaskGroup(
 	ctx context.Context, group int, answers secagg.Messages,
 ) (*fedavg.Sum, []updatecodec.SetSum, []secagg.Fault, error) {

@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// storeVariants builds the variants of a model and stores them on a quorum. They are derived only
-// from the committed model, the job's seed and its public rows. The student model is distilled on
-// public rows, or on synthetic rows sampled from the schema and the federated statistics; it never
-// sees a private row.
+// storeVariants builds the variants of a model and stores them on a majority of the coordinators.
+// The only inputs are the committed model, the job's seed and the job's public rows. The student
+// model is distilled on public rows, or on synthetic rows sampled from the schema and the federated
+// statistics. It never sees a private row.
 func (rs *Rounds) storeVariants(
 	ctx context.Context, j *state.Job, p *ParsedJob, id state.Digest,
 ) ([]*choirv1.Variant, error) {
@@ -33,12 +33,16 @@ func (rs *Rounds) storeVariants(
 	}
 	var out []*choirv1.Variant
 	for _, name := range p.variants() {
-		memory.Release(4 * len(c.Float.Params)) // free the previous variant
+		// Return the previous variant's memory to the operating system before building the next
+		// one.
+		memory.Release(4 * len(c.Float.Params))
 		m, err := c.Build(ctx, name)
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if err != nil { // a retry would fail too: the same model and seed give the same variants
+		// Give up instead of retrying. Building a variant is deterministic, so a retry would fail
+		// in the same way.
+		if err != nil {
 			return nil, abandon(err)
 		}
 		memory.Release(4 * len(c.Float.Params))

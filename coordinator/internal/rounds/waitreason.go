@@ -19,7 +19,8 @@ import (
 // waiting for.
 const WaitReasonInterval = 2 * time.Second
 
-// LeftOut lists the present nodes that a job does not invite, with the reasons.
+// LeftOut lists the nodes that are online and eligible for a job but are not invited to its rounds.
+// It gives the reason for each node, such as an exhausted privacy budget.
 func LeftOut(
 	s *state.State, spec *choirv1.JobSpec, all presence.Statuses,
 ) (out []*choirv1.NodeDecline) {
@@ -40,7 +41,9 @@ func overBudget(s *state.State, spec *choirv1.JobSpec, node string) string {
 		return ""
 	}
 	if r := j.Active(); r != nil && r.Number == j.Passed()+1 && r.Invites(node) {
-		return "" // the node is already charged for this round; checking again could count it twice
+		// The round is already in progress and has invited this node, so its cost may already be in
+		// the ledger. Checking the budget now could count that cost twice.
+		return ""
 	}
 	if limit := s.Ledger.Refuses(j.Name, node, j.Passed()+1); limit != "" {
 		return "another round would exceed " + limit
@@ -66,23 +69,33 @@ func nextRoundKind(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind,
 	return spec, kind, more
 }
 
-// availability counts the nodes for a job's next round by state, and names the other jobs that are
-// using some of them.
+// availability counts how many nodes are available for a job's next round, and how many are
+// unavailable for each reason. It also names the other jobs that are occupying some of these nodes.
 type availability struct {
-	eligible      int
-	present       int
-	free          int // present nodes with unreserved budget
-	reserved      int // present nodes whose remaining budget is all reserved
-	resting       int // nodes that are not accepting tasks, e.g. outside their training hours
-	busyElsewhere int // absent nodes that are working on an open round of another job
+	eligible int
+	present  int
+	// The free field counts the online nodes that have enough budget left, even after subtracting
+	// what open rounds have reserved.
+	free int
+	// The reserved field counts the online nodes that have budget left, but all of it is reserved
+	// by open rounds.
+	reserved int
+	resting  int // nodes that are not accepting tasks, e.g. outside their training hours
+	// The busyElsewhere field counts the nodes that are not polling and still owe an update to
+	// another job's open round.
+	busyElsewhere int
 	// The late field counts the nodes that are still working on an earlier round of this job. They
-	// are not counted as present.
-	late      int
-	leftOut   int // nodes that are online but cannot participate
-	seen      int // eligible nodes that were seen recently
-	preparing int // nodes in leftOut that can participate once they have prepared
+	// cannot accept a new task yet, so the present field excludes them.
+	late    int
+	leftOut int // nodes that are online but cannot participate
+	seen    int // eligible nodes that were seen recently
+	// The preparing field counts the nodes in leftOut that are only temporarily unable to
+	// participate, because they are still fetching a text encoder or encoding their texts.
+	preparing int
 
-	reservingJobs, busyJobs map[string]bool // names of the other jobs
+	// These sets name the other jobs that have reserved the nodes' budgets or are keeping the nodes
+	// busy.
+	reservingJobs, busyJobs map[string]bool
 }
 
 // countAvailability counts the nodes for a job's next round and finds the other jobs whose open
@@ -130,8 +143,9 @@ func countAvailability(
 	return a
 }
 
-// working returns a message suffix that counts the nodes that are busy with other jobs, not
-// accepting tasks, or still working on an earlier round.
+// working returns a text to append to a message about missing nodes, such as ", not accepting
+// tasks: 2". The text gives the numbers of nodes that are busy with other jobs, not accepting
+// tasks, or still working on an earlier round.
 func (a *availability) working() string {
 	text := ""
 	if a.busyElsewhere > 0 {
@@ -150,8 +164,9 @@ func joinNames(names map[string]bool) string {
 	return strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 }
 
-// worksFor returns a predicate that matches the open rounds that are waiting for a node. A node
-// runs one task at a time and may make no calls while it does.
+// worksFor returns a predicate that reports whether a round still expects an update from the node.
+// Such a node may look offline although it is only busy, because a node runs one task at a time and
+// might not contact the coordinators during the task.
 func worksFor(node string) func(*state.Round) bool {
 	return func(r *state.Round) bool {
 		return r.Wants(node) && !accepted(r, node)
@@ -166,8 +181,9 @@ func reserves(node string) func(*state.Round) bool {
 	}
 }
 
-// addCompetingJobs finds the jobs, other than the named one, whose active round satisfies the
-// predicate. It adds them to the given set and reports whether it found any.
+// addCompetingJobs finds the other jobs that compete with the named job for a node. A job competes
+// if the matches predicate is true for its active round. addCompetingJobs adds the names of these
+// jobs to the given set, and reports whether it found any.
 func addCompetingJobs(
 	s *state.State, job string, to map[string]bool, matches func(*state.Round) bool,
 ) (any bool) {

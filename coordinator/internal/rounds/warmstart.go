@@ -48,9 +48,10 @@ func (rs *Rounds) StartFromRelease(ctx context.Context, spec *choirv1.JobSpec) e
 	return setting.In("start", rs.startFrom(ctx, spec, m, named, architectureOf(s.Jobs[rel.Job])))
 }
 
-// StartFromFile is like StartFromRelease but for a model file that an operator has uploaded. If
-// nodes already serve a release of the model, the file's schema must cover that release's schema,
-// so that they can switch to it.
+// StartFromFile is like StartFromRelease, but starts from a model file that an operator has
+// uploaded. Nodes may already be serving a release under the same model name. In that case, the
+// file's schema must be compatible with that release's schema, so that the nodes can switch to the
+// new model.
 func (rs *Rounds) StartFromFile(ctx context.Context, spec *choirv1.JobSpec, file []byte) error {
 	if spec == nil || spec.Start != nil || len(spec.StartModel)+len(spec.StartStatistics) > 0 {
 		return errors.New("a job that starts from a file cannot also name another starting model in " +
@@ -95,7 +96,8 @@ func (rs *Rounds) checkNotRecalled(ctx context.Context, m *model.Model, file []b
 	return err
 }
 
-// startExternal stores the initial tensors of an external model, which has no statistics yet.
+// startExternal stores m as the starting model of a job with an external trainer. Unlike startFrom,
+// it stores no column statistics, because such a model has none yet.
 func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *model.Model) error {
 	if err := capability.Check(family.Part(m.Network.Family()), jobspec.WithoutSchema); err != nil {
 		return fmt.Errorf("model file: %w: the model has no schema: %w", model.ErrFormat, err)
@@ -116,8 +118,10 @@ func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *m
 	return err
 }
 
-// startFrom stores m as a job's starting model. The last two arguments are for error messages: a
-// description of m, and an optional hint that names the architecture which the job should use.
+// startFrom checks that m is compatible with a job, and stores it as the job's starting model. The
+// last two arguments are used only in error messages. The named argument describes m, as in "the
+// model file". The architecture argument is an optional hint about the architecture that the job
+// should use.
 func (rs *Rounds) startFrom(
 	ctx context.Context, spec *choirv1.JobSpec, m *model.Model, named, architecture string,
 ) error {
@@ -153,18 +157,19 @@ func (rs *Rounds) startFrom(
 	return nil
 }
 
-// requireProtocolFor raises a job's protocol version, if necessary, so that its nodes can read the
-// statistics that it starts with. Version 3 of the statistics format adds a model's own imputation
-// values. The job's specification does not show whether these are used, so the statistics are
-// inspected.
+// requireProtocolFor raises the protocol version that a job requires if older nodes could not read
+// the job's starting statistics. That is the case for version 3 of the statistics format, which
+// stores custom values for imputing missing data. The job's specification does not show the format
+// version, so it is read from the encoded statistics.
 func requireProtocolFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
 		spec.Protocol = max(spec.Protocol, protocol.ImputationValues.Version())
 	}
 }
 
-// checkImported rejects the starting model of an imported job if the job's variants cannot be built
-// from it.
+// checkImported applies to a job whose external model is run with choir's built-in layers, so that
+// its releases can have variants. It returns an error if the starting model cannot be converted to
+// those layers.
 func (p *ParsedJob) checkImported(first *model.Model) error {
 	if !p.spec.Imported {
 		return nil
@@ -211,7 +216,9 @@ func schemaDifference(a, b *schemas.Schema) string {
 	}
 	for i := range min(len(a.Columns), len(b.Columns)) {
 		if x, y := encoded(a.Columns[i]), encoded(b.Columns[i]); x != y {
-			if len(x)+len(y) > 2000 { // the text must fit in a gRPC status
+			// This text is sent in a gRPC error, whose size is limited. Summarise long column
+			// definitions instead of quoting them.
+			if len(x)+len(y) > 2000 {
 				return fmt.Sprintf("column %s (%d listed values) differs from column %s (%d listed values)",
 					a.Columns[i].Name, len(a.Columns[i].Categories),
 					b.Columns[i].Name, len(b.Columns[i].Categories))
@@ -224,9 +231,9 @@ func schemaDifference(a, b *schemas.Schema) string {
 		len(b.Columns))
 }
 
-// sameParameters reports whether two architectures are equal, ignoring which layers are frozen and
-// the minimum size of new leaves. This allows a masked job to continue the trees of an unmasked
-// job.
+// sameParameters reports whether two networks have the same architecture. It ignores two training
+// settings: which layers are frozen, and the minimum number of rows in a new tree leaf. Ignoring
+// the leaf size lets a masked job continue training a tree model from an unmasked job.
 func sameParameters(a, b *model.Network) bool {
 	shape := func(n *model.Network) string {
 		s := n.Spec()
@@ -240,8 +247,9 @@ func sameParameters(a, b *model.Network) bool {
 	return shape(a) == shape(b)
 }
 
-// architectureOf returns an error suffix that names the architecture which a job trained. It
-// returns "" if the job has been deleted or updated.
+// architectureOf returns a text such as "; expected architecture: ...", to append to an error
+// message. The text shows the architecture that job j trains. It is "" if the job was deleted, or
+// if a job update may have changed the architecture.
 func architectureOf(j *state.Job) string {
 	if j == nil || j.Updated != nil {
 		return ""

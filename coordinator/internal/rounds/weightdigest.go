@@ -18,9 +18,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Weights returns the weights digests of stored model files, to attach to a command that refers to
-// these files. It skips files whose digest is already in the state and files that it cannot read.
-// It returns nil if no file remains, or before protocol version 4.
+// Weights computes a digest of the weights in each given model file (see weightsDigest). The caller
+// attaches the result to a Raft command that refers to these files. Weights skips a file if its
+// digest is already in the state or if it cannot be read. It returns nil if all files are skipped,
+// or before protocol version 4.
 func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights {
 	s := rs.Replica.State()
 	if !protocol.WeightDigests.In(s.Speaks()) {

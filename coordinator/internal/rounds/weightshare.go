@@ -12,9 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addShares records in c how much a single member can dominate each group. This is the largest
-// fraction that one member can contribute to the group's sum, or to the sum of a fixed set within
-// the group.
+// addShares records in c, for each group of a masked round, the largest fraction of a sum that can
+// come from a single node. It considers the group's sum and the sum of each fixed set in the group.
+// The larger the fraction, the less the sum hides that node's update.
 func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	j := s.Jobs[job]
 	if j == nil || !protocol.WeightShares.In(s.Speaks()) {
@@ -37,10 +37,12 @@ func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	}
 }
 
-// shareOf returns the largest fraction of a sum that can come from the member with the highest
-// weight, if the sum includes the given number of other honest members. The fraction is unknown if
-// that weight exceeds weightCap. Such weights are announced only in rounds with an unweighted sum
-// (see family.Tally), and do not reflect a node's number of rows.
+// shareOf returns the largest fraction of a masked sum that can come from the member with the
+// highest weight. It assumes that the sum also includes the given number of other honest members.
+//
+// The fraction is reported as unknown if the highest weight exceeds weightCap. That happens only in
+// rounds with an unweighted sum (see family.Tally), where weights do not reflect the nodes' numbers
+// of rows.
 func shareOf(members []secagg.Member, honest int, weightCap int64) *choirv1.Share {
 	members = slices.SortedStableFunc(slices.Values(members),
 		func(a, b secagg.Member) int { return cmp.Compare(b.Weight, a.Weight) })
