@@ -26,23 +26,28 @@ type Budget struct {
 	succession *budget.Succession
 	ledger     *budget.Ledger
 	policy     policy.Rules
-	sendClaim  budget.ClaimFunc // nil if the Budget came from OpenBudget
+	// sendClaim asks the coordinators to record a budget transfer. It is nil if the Budget came
+	// from OpenBudget, because the node is then not running.
+	sendClaim budget.ClaimFunc
 }
 
 // Standing describes how restored backups and retirement affect a node's privacy budget.
 type Standing = budget.Standing
 
-// Hold records that rows restored from a backup are treated as having used up their privacy budget.
+// Hold records that rows restored from a backup are treated as having no privacy budget left. The
+// old machine may have spent more budget on those rows than the backup shows.
 type Hold = budget.Held
 
-// Claim specifies how a node determines the privacy budget that its restored rows have already
-// spent. The zero value makes no new claim.
+// Claim is a request to take over the privacy budget of rows that were restored from another node's
+// backup. Its fields specify how to find out what the old node has already spent. With the zero
+// value, Succeed only retries earlier requests.
 type Claim struct {
 	Final []byte `json:"final,omitempty"` // final ledger that Retire returned on the old node
-	// TrustLog takes the old node's spending from the audit log, instead of from a final ledger.
-	// The old node must have been revoked.
+	// If TrustLog is true, the old node's privacy spending is read from the audit log instead of
+	// from its final ledger. The old node must have been revoked.
 	TrustLog bool `json:"trust_log,omitempty"`
-	// From is the old node's name. It is used with TrustLog if the backup has no ledger.
+	// From is the old node's name. Set it together with TrustLog if the backup contains no privacy
+	// ledger.
 	From string `json:"from,omitempty"`
 }
 
@@ -79,9 +84,10 @@ func (b *Budget) Retire(_ context.Context, successor string) ([]byte, error) {
 	return b.succession.Retire(successor)
 }
 
-// Succeed submits a claim for the privacy budget of restored rows. It returns the resulting budget,
-// or nil if there is nothing to report. If the coordinators do not confirm the claim immediately,
-// the node keeps retrying while it runs.
+// Succeed takes over the privacy budget of rows that were restored from another node's backup. It
+// returns the node's resulting budget, or nil if there is nothing to report. The coordinators must
+// confirm the transfer. If they do not confirm it immediately, the node keeps retrying while it
+// runs.
 func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
 	switch {
 	case c.Final != nil && c.TrustLog, c.From != "" && !c.TrustLog:
@@ -95,8 +101,8 @@ func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
 	if err == nil && b.sendClaim != nil {
 		ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 		defer cancel()
-		// The error can be ignored, because the returned budget lists claims that are still
-		// pending.
+		// Ask the coordinators to confirm the transfer. An error can be ignored, because the
+		// returned budget lists every transfer that is still unconfirmed.
 		_ = b.succession.Settle(ctx, b.sendClaim)
 	}
 	return b.spent(), err
@@ -113,7 +119,8 @@ func (b *Budget) spent() *Spent {
 	return s
 }
 
-// startClaims submits pending claims to the coordinators in the background until stop is called.
+// startClaims asks the coordinators to confirm this node's pending privacy budget transfers (see
+// Budget.Succeed). It keeps retrying in the background until stop is called.
 func (n *Node) startClaims(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

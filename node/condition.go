@@ -16,18 +16,20 @@ import (
 // text.
 type LiveQuality = livemetrics.Quality
 
-// reportPermission records which metrics the coordinator's last poll reply allowed the node to
-// report.
+// reportPermission records which metrics the node may send to the coordinators. The coordinators
+// grant this permission in their reply to each poll.
 type reportPermission struct {
 	metricsAllowed bool
-	releases       map[string]uint64 // release versions listed in the poll request, by model
-	protected      []string
-	at             time.Time
+	// releases maps each model name to the release version that the node listed in the poll. The
+	// permission applies only to those versions.
+	releases  map[string]uint64
+	protected []string
+	at        time.Time
 }
 
-// permissionTTL is how long a reportPermission is valid. A node that was disconnected for longer
-// must poll again before it reports metrics, because an officer may have set a privacy cap in the
-// meantime.
+// permissionTTL is how long the coordinators' permission to report metrics stays valid. After a
+// longer disconnection, the node must poll again before it reports metrics, because a privacy
+// officer may have limited the privacy budget in the meantime.
 const permissionTTL = 3 * time.Minute
 
 func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
@@ -50,24 +52,26 @@ func (n *Node) mayReportDataMetrics() bool {
 	return n.permission.Load().isValid() && !n.withholdsMetrics()
 }
 
-// mayReportRelease reports whether the node may currently send metrics for a release. It may not if
-// the release comes from a masked, private or unknown job. The coordinators provide that
-// information only for the version that the node listed in its last poll, so the version must
-// match.
+// mayReportRelease reports whether the node may currently send metrics for a release. Metrics are
+// forbidden for releases of masked, private or unknown jobs. A poll reply identifies such releases
+// only among the versions that the node listed in the poll. For any other version, mayReportRelease
+// therefore returns false.
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
 	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
 		p.releases[model] == version && !slices.Contains(p.protected, model)
 }
 
-// modelReports returns the releases to list in a poll. A node may keep serving an older release
-// that performs better on its rows. That choice depends on the rows, so the node reveals it only
-// while it has a valid permission to report metrics.
+// modelReports returns the list of releases that the node reports in a poll. A node may keep
+// serving an older release if that release performs better on the node's rows. This choice reveals
+// something about the rows. Without a valid permission to report metrics, the node therefore
+// reports only which release it has verified, not which one it serves.
 func (n *Node) modelReports() []*choirv1.ModelReport {
 	p := n.permission.Load()
 	reports := n.releases.ModelReports(!p.isValid() || !p.metricsAllowed)
-	// VerifiedOnly tells the coordinators that the node's rows are protected (see
-	// Trainer.ProtectsRows). Clear it if the node merely has no valid permission yet.
+	// The coordinators interpret the VerifiedOnly flag as meaning that the node's rows are
+	// protected (see Trainer.ProtectsRows). Here the rows are not protected and the node is only
+	// waiting for permission to report metrics, so clear the flag.
 	if !p.isValid() && !n.trainer.ProtectsRows() {
 		for _, m := range reports {
 			m.VerifiedOnly = false
@@ -94,7 +98,9 @@ func (n *Node) trainerStatus() string {
 
 const withheldByPolicy = "the coordinators' policy allows no metrics"
 
-// outlierColumns returns the column check results to include in a poll.
+// outlierColumns returns the results of the column checks, for the next poll. The results list the
+// columns in which this node's values are unusual. It returns nil while the node has no valid
+// permission to report metrics.
 func (n *Node) outlierColumns() []*choirv1.OddColumn {
 	if !n.permission.Load().isValid() {
 		return nil
@@ -116,8 +122,9 @@ func (n *Node) withheldReason() string {
 	return ""
 }
 
-// condition returns the status information to include in a poll. It returns nil while the node has
-// no valid reportPermission; the coordinators then keep their previous information.
+// condition returns the node's status, such as free disk space and live metrics, for the next poll.
+// It may return nil, for example while the node is waiting for permission to report metrics. The
+// coordinators then keep the status that they received last.
 func (n *Node) condition() *choirv1.Condition {
 	c, p := &choirv1.Condition{Withheld: n.withheldReason()}, n.permission.Load()
 	switch {

@@ -34,37 +34,43 @@ import (
 
 // Config is the configuration of a node. Start from DefaultConfig.
 type Config struct {
-	// name of this node in the federation: at most 63 characters from a-z, 0-9, '.', '_' and '-'
+	// Name is the node's name in the federation. It has at most 63 characters from a-z, 0-9, '.',
+	// '_' and '-'.
 	Name string
 	Dir  string // directory for keys, data and unfinished work; created with mode 0700
-	// address of the prediction server; empty disables it. A non-loopback address requires
-	// Certificate and Key.
+	// HTTP is the address of the prediction server. If it is empty, the server does not listen. A
+	// non-loopback address requires Certificate and Key.
 	HTTP string
-	// gRPC address of the prediction server; empty disables gRPC. It requires HTTP and uses the
-	// same certificate, key and token.
+	// GRPC is the gRPC address of the prediction server. If it is empty, gRPC is disabled. gRPC
+	// requires the HTTP field to be set, and uses the same certificate, key and token.
 	GRPC string
-	// fetch releases and serve predictions through Node.Handler, even if HTTP is empty
+	// InProcess makes the node fetch releases and serve predictions through Node.Handler, even if
+	// the HTTP field is empty.
 	InProcess bool
-	// variant of a release to serve; default int8, which is also used if a release lacks the
-	// requested variant
+	// Variant selects which variant of each release the node serves. The default is int8. The node
+	// also uses int8 if a release lacks the selected variant.
 	Variant string
-	// serve a new release even if it is clearly worse than the current one on this node's
-	// validation rows
+	// ServeWorse makes the node serve a new release even if it performs clearly worse than the
+	// current one on the node's validation rows.
 	ServeWorse bool
-	// after each release, train a local model on this node's rows for comparison in Status; default
-	// true
+	// Alone makes the node train a local model on its own rows after each release, so that Status
+	// can compare the two models. The default is true.
 	Alone bool
-	// adapt releases to this node's rows and serve the personal model. If nil, each job's setting
-	// applies, except that private jobs and nodes whose policy requires differential privacy never
-	// personalise.
+	// Personalise controls whether the node adapts releases to its own rows and serves the
+	// resulting personal models. If it is nil, each job's setting applies, with two exceptions:
+	// private jobs are not personalised, and neither is any job if the node's policy requires
+	// differential privacy.
 	Personalise *bool
 	// Report controls whether the node sends live metrics, drift, import times and canary counts to
 	// the coordinators. nil means true.
 	Report *bool
-	Poll   time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
+	// Poll is how long each request to the coordinators waits for new work. It must be between 100
+	// ms and 30 s, and the default is 20 s.
+	Poll time.Duration
 
-	// "exact" responds to queries about the node's rows, unless the rows are protected or Report is
-	// false; "none" or empty declines all queries
+	// Queries controls whether the node responds to queries about its rows. With "exact", the node
+	// responds unless its rows are protected or Report is false. With "none" or "", it declines all
+	// queries.
 	Queries string
 
 	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. On a
@@ -80,39 +86,42 @@ type Config struct {
 	// browsers send no origin and are not affected.
 	Origins string
 
-	// bandwidth limit for traffic with the coordinators, in each direction, such as "256kbit/s";
-	// empty means no limit
+	// Bandwidth limits the traffic with the coordinators in each direction, for example to
+	// "256kbit/s". If it is empty, there is no limit.
 	Bandwidth string
 
-	// memory limit of the node, such as "64MiB", at least 48MiB; empty means half of the machine's
-	// or container's memory. Rows that do not fit are read from the store in each round. See also
-	// SoftLimit.
+	// Memory is the node's memory limit, such as "64MiB", and must be at least 48MiB. If it is
+	// empty, the limit is half of the machine's or container's memory. Rows that do not fit are
+	// read from the store in each round. See also SoftLimit.
 	Memory string
-	// maximum number of rows of a table that a round trains on, newest first; 0 means 1,048,576.
-	// Recommenders and private jobs train on all rows.
+	// RoundRows is the maximum number of a table's rows that a round trains on. The newest rows are
+	// used, and 0 means 1,048,576. Recommenders and private jobs always train on all rows.
 	RoundRows int
 
-	// hours of the day during which the node trains, such as "22-6" or "22-6 Asia/Tokyo"; empty
-	// means all day
+	// Hours restricts training to certain hours of the day, such as "22-6" or "22-6 Asia/Tokyo". If
+	// it is empty, the node trains at any time.
 	Hours       string
 	OnlyOnPower bool // train only while the machine is not on battery
-	// accept the node owner's commands on the socket Dir/node.sock while running; default true
+	// Control makes the running node accept its owner's commands on the socket Dir/node.sock. The
+	// default is true.
 	Control bool
 	Health  string // loopback address for /healthz, /readyz and /metrics; empty disables it
 
-	// serves /metrics to collectors on other machines; disabled by default
+	// Metrics configures a listener that serves /metrics to collectors on other machines. It is
+	// disabled by default.
 	Metrics scrape.Config
 
-	// how long rows are kept, at least an hour; 0 means forever. Deps.KeepTables overrides it for
-	// individual tables.
+	// Keep is the retention period of rows. It must be at least an hour, or 0 to keep rows forever.
+	// Deps.KeepTables overrides it for individual tables.
 	Keep time.Duration
 
-	Erasures ErasureConfig // delay and daily limit for officers' erasure orders
+	// Erasures sets the delay and the daily limit that apply to privacy officers' erasure orders.
+	Erasures ErasureConfig
 
 	Policy Policy // restricts the jobs in which the node participates; the zero value allows all
 
-	// comma-separated list of at most 64 models whose releases the node fetches and serves; empty
-	// means all models
+	// Models is a comma-separated list of at most 64 model names. The node fetches and serves the
+	// releases of only those models. If the list is empty, the node serves all models.
 	Models string
 }
 
@@ -188,8 +197,8 @@ func (c Config) check() error {
 	return c.server().Validate()
 }
 
-// maxModels is the maximum number of names in Config.Models. Coordinators store the same maximum
-// number of models for a node.
+// maxModels is the maximum number of names in Config.Models. It matches the number of models for
+// which the coordinators store a node's status.
 const maxModels = 64
 
 // models returns the names in Models. A nil result means all models.
@@ -245,13 +254,14 @@ func (c Config) server() inference.Config {
 // Deps holds the dependencies that the caller provides to a node.
 type Deps struct {
 	Log *slog.Logger // must not be nil
-	// opens a TCP connection; the node adds TLS
+	// Dial opens a TCP connection to a coordinator. The node adds TLS on top of it.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Now returns the machine's time, which may be inaccurate. It must be safe for concurrent use.
 	Now func() time.Time
 	// Rand must be crypto/rand.Reader, except in tests.
 	Rand io.Reader
-	// Keys opens the data key in a directory. If it is nil, seal.OpenKeys is used.
+	// Keys opens the key that encrypts the node's files, given the key directory. If Keys is nil,
+	// seal.OpenKeys is used.
 	Keys func(dir string) (*seal.Box, error)
 	// Observe receives the node's events. The zero value ignores them.
 	Observe Observer
@@ -265,13 +275,17 @@ type Deps struct {
 
 	// The next fields are for experiments, whose nodes have no data of their own and may use custom
 	// algorithms. Leave them nil in production.
-	Lab       Simulation
-	Chance    protect.Chance    // source of randomness for private jobs
-	Algorithm jobspec.Builder   // replaces the job's algorithm; safe for concurrent use
-	Replies   map[string]string // the node owner's reply texts, by predicted label; may be nil
+	Lab    Simulation
+	Chance protect.Chance // source of randomness for private jobs
+	// Algorithm builds the training algorithm in place of the one that the job specifies. It must
+	// be safe for concurrent use.
+	Algorithm jobspec.Builder
+	// Replies maps predicted labels to texts that the node owner has configured. The prediction
+	// server returns the matching text with each prediction. The map may be nil.
+	Replies map[string]string
 }
 
-// dataKey opens the data key of a node's directory.
+// dataKey opens the key that encrypts the files in a node's directory.
 func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	open := d.Keys
 	if open == nil {
@@ -280,13 +294,13 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	return DataKey(dir, open)
 }
 
-// DataKey opens the data key of a node's directory. It calls open with the path of the key
-// directory; open must create a key if there is none. DataKey returns an error if the key is
-// missing but the directory contains files that were encrypted with it.
+// DataKey opens the key that encrypts the files in a node's directory. It calls the open function
+// with the path of the key directory, and that function must create a key if there is none. If
+// encrypted files exist but their key is missing, DataKey returns an error instead.
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
-	// The error names the first of these files that exists, so the most important files are listed
-	// first.
+	// If the key is missing, the error message names the first of these encrypted files that
+	// exists. The most important files are therefore listed first.
 	sealed := append([]string{identity.File, store.FileName, store.KeysFileName, "spool/*", "carry/*",
 		store.ErasedFileName, store.TablesDir + "/*/" + store.FileName, masking.Dir + "/*"},
 		identity.TrustFiles()...)
@@ -304,23 +318,27 @@ func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, 
 type Observer struct {
 	// Sending is called before the first byte of an update is sent.
 	Sending func(job string, round uint64, attempt uint32, payload []byte)
-	// Holding is called in a masked round, before the node announces its keys. The payload is the
-	// unmasked update, which never leaves the process.
+	// Holding is called in a masked round, before the node announces its public keys for secure
+	// aggregation. The payload argument is the unmasked update, which never leaves the process.
 	Holding func(job string, round uint64, attempt uint32, payload []byte)
-	// Step is called at the start of each step of a masked round: keys, shares, input, confirm,
-	// unmask or probe. If Run's context is cancelled during the call, the node does not perform the
-	// step. If the round was prepared in advance, Step is called for keys and shares after the node
-	// has trained.
+	// Step is called at the start of each step of the secure aggregation protocol. The step
+	// argument is "keys", "shares", "input", "confirm", "unmask" or "probe". If Run's context is
+	// cancelled during the call, the node skips the step. A node may exchange keys and shares
+	// before the round starts. In that case, the calls for those two steps come later, after the
+	// node has trained.
 	Step func(job string, round uint64, attempt uint32, step string)
-	// Masked is called with a masked payload before it is signed. It is also called with a probe,
-	// which is a masked vector of zeros that a node sends after its group's sum fails a check.
-	// Modifying the bytes simulates a hardware fault.
+	// Masked is called with each masked payload before it is signed. A test can modify the bytes to
+	// simulate a hardware fault. Masked is also called with each probe. A probe is a masked vector
+	// of zeros, which a node sends after its group's sum has failed a check.
 	Masked func(masked []byte)
-	// Receipt is called with the verified receipt for an update. A masked update may still be
-	// excluded from the sum afterwards.
+	// Receipt is called when the node has verified a coordinator's receipt for an update. In a
+	// masked round, the update may still be excluded from the group's sum afterwards.
 	Receipt func(r audit.Receipt, payload []byte)
-	Refused func(r audit.Refusal) // called with the verified refusal of an update
-	Started func()                // called once Run is serving the stored releases
+	// Refused is called when the node has verified a coordinator's signed statement that an update
+	// was rejected.
+	Refused func(r audit.Refusal)
+	// Started is called once Run has started serving the releases that were saved on disk.
+	Started func()
 	// Released is called when a release has been verified and is now being served.
 	Released func(model string, version uint64, variant string)
 }

@@ -27,8 +27,8 @@ type control struct {
 }
 
 // startControl creates the control socket, replacing any stale socket left by a killed process.
-// That is safe because this process holds the store open, so no other node can be running in the
-// directory.
+// Replacing it is safe: only one process can open the node's store, and this process has done so.
+// No other node can therefore be running in the directory.
 func (n *Node) startControl() (*control, error) {
 	path := filepath.Join(n.cfg.Dir, controlSocket)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -41,7 +41,9 @@ func (n *Node) startControl() (*control, error) {
 	defer dir.Close()
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: short, Net: "unix"})
 	if err == nil {
-		l.SetUnlinkOnClose(false) // the short path becomes invalid once dir is closed
+		// The listener's path may refer to the file descriptor of dir, and becomes invalid when dir
+		// is closed. Close must therefore not try to remove the socket by that path.
+		l.SetUnlinkOnClose(false)
 		err = osfile.Restrict(path)
 	}
 	if err != nil {
@@ -66,8 +68,8 @@ func shortPath(path string) (dir *os.File, short string, err error) {
 	return dir, fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), nil
 }
 
-// serve handles requests until stop is called. An import that does not finish shortly after that is
-// rolled back.
+// serve handles requests on the control socket until stop is called. An import that is still
+// running then has a short time to finish, and is otherwise rolled back.
 func (c *control) serve(n *Node) (stop func()) {
 	end := inference.StartHTTP(n.deps.Log, "control socket", c.http,
 		func() error { return c.http.Serve(c.listener) })

@@ -19,32 +19,40 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Commands that access a running node's data use its control socket. The body of a request is one
-// line of JSON, followed by the file if there is one.
+// While a node is running, the commands that read or change its data go through its control socket.
+// A request that carries a file, such as an import, has a body of one line of JSON followed by the
+// file.
 
 // Order is a request to import a file. It has the fields of store.Source except Progress.
 type Order struct {
-	Name       string `json:"name"`                  // name of the file
-	LabelsName string `json:"labels_name,omitempty"` // name of an IDX file's label file
+	Name string `json:"name"` // name of the file
+	// LabelsName is the name of the separate label file of an image file in IDX (MNIST) format.
+	LabelsName string `json:"labels_name,omitempty"`
 	// Part is the split that receives all rows. If it is empty, the rows are divided according to
 	// Shares.
-	Part   store.Part   `json:"part,omitempty"`
-	Shares store.Shares `json:"shares"`           // used if Part is empty; zero means DefaultShares
+	Part store.Part `json:"part,omitempty"`
+	// Shares gives the proportions of training, validation and test rows. It is used only if Part
+	// is empty. The zero value means DefaultShares.
+	Shares store.Shares `json:"shares"`
 	Format data.Format  `json:"format,omitempty"` // file format; empty means CSV
 	// CSV holds the format options of a CSV file. Its field SkipBad applies to every format.
 	CSV readers.CSV `json:"csv"`
-	// Positive is the label value in an IDX file that counts as true. If Positive is 0, the labels
-	// are read as 0 (false) and 1 (true).
+	// Positive applies to images in IDX (MNIST) format, and is the label value that is imported as
+	// true. If Positive is 0, label 0 is imported as false and label 1 as true.
 	Positive int   `json:"positive,omitempty"`
 	Size     int64 `json:"size,omitempty"` // size of the file in bytes; 0 if unknown
-	// Labels is the size in bytes of the IDX label file, which precedes the images in the body.
+	// Labels is the size in bytes of the label file for images in IDX (MNIST) format. In the
+	// request body, the label file comes before the images.
 	Labels int64 `json:"labels,omitempty"`
-	// Schema is the size in bytes of a schema that comes before the files. It is used only in a dry
-	// run.
+	// Schema is used only in a dry run, which may send a schema to check the file against. The
+	// field is that schema's size in bytes. In the request body, the schema comes before the files.
 	Schema int64 `json:"schema,omitempty"`
 
-	Overlap store.Overlap `json:"overlap,omitempty"` // empty means that the node's policy decides
-	// Unrelated is true if the table's stored format options should be neither used nor changed.
+	// Overlap selects what happens if a file without keys duplicates rows of an earlier import. If
+	// it is empty, the node's policy decides.
+	Overlap store.Overlap `json:"overlap,omitempty"`
+	// Unrelated is true if the file does not come from the same source as the table's other files.
+	// The import then neither uses nor changes the table's stored format options.
 	Unrelated bool `json:"unrelated,omitempty"`
 }
 
@@ -54,8 +62,9 @@ func (o Order) source() store.Source {
 		CSV: o.CSV, Positive: o.Positive, Size: o.Size}
 }
 
-// serveData adds the handlers for data commands. Requests for a named table use a separate path,
-// because an older node would ignore the table name instead of failing.
+// serveData adds the handlers for data commands. A request that names a table uses the path
+// /v1/table/ instead of /v1/data/. A node that runs an older version then rejects the request. With
+// the same path, such a node would silently ignore the table name.
 func (n *Node) serveData(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
 		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.handleGetSchema))
@@ -242,8 +251,9 @@ func (n *Node) handleDryRun(r *http.Request) (any, error) {
 	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
 }
 
-// maxLabelFileBytes is the maximum size of an IDX label file. The file is buffered in memory,
-// because labels are read in step with the images.
+// maxLabelFileBytes is the maximum size of the label file for images in IDX (MNIST) format. The
+// labels arrive before the images but are needed together with them, so the whole label file is
+// buffered in memory.
 const maxLabelFileBytes = 64 << 20
 
 func readLabels(r io.Reader) ([]byte, error) {
@@ -278,7 +288,10 @@ func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		if out.wrote {
 			n.deps.Log.Error("backup was interrupted", "error", err)
-			panic(http.ErrAbortHandler) // abort the response so that the client sees an error
+			// Part of the backup has already been sent, so it is too late for an error status.
+			// Abort the response, so that the client does not mistake the backup for a complete
+			// one.
+			panic(http.ErrAbortHandler)
 		}
 		inference.ReplyError(w, http.StatusUnprocessableEntity, err)
 	}

@@ -25,9 +25,11 @@ var errOlderNode = errors.New("the node is running an older version of choir; re
 
 // Controller sends commands to a running node.
 type Controller struct {
-	dir   string
-	http  *http.Client
-	table string // empty means the node's only table
+	dir  string
+	http *http.Client
+	// table is the name of the table that data commands apply to. If it is empty, they apply to the
+	// node's only table.
+	table string
 }
 
 // Control connects to the node that is running in a directory. If there is none, it returns
@@ -44,8 +46,8 @@ func Control(ctx context.Context, dir string) (*Controller, error) {
 	return c, conn.Close()
 }
 
-// dial connects to the control socket. It returns ErrNotRunning if the node is not running, and a
-// different error if the node is unreachable.
+// dial connects to the control socket. It returns ErrNotRunning if the socket is missing or refuses
+// the connection, and a different error for any other failure.
 func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
 	path := filepath.Join(c.dir, controlSocket)
 	dir, short, err := shortPath(path)
@@ -57,7 +59,9 @@ func (c *Controller) dial(ctx context.Context) (net.Conn, error) {
 			return conn, nil
 		}
 	}
-	_, missing := os.Lstat(path) // on Windows, the dial error does not indicate a missing socket
+	// Check separately whether the socket file exists, because on Windows the error from dialling
+	// does not show that.
+	_, missing := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(missing, os.ErrNotExist) || sockets.IsRefused(err) {
 		return nil, fmt.Errorf("%s: %w", c.dir, ErrNotRunning)
 	}
@@ -113,20 +117,24 @@ func (c *Controller) Schema(ctx context.Context) (*schemas.Schema, error) {
 	return c.schemaAt(ctx, "schema")
 }
 
-// SchemaToShare returns the schema without the rare and personal values that were learnt from
-// imported rows.
+// SchemaToShare returns a version of the table's schema that is meant for other people. A schema
+// can gain values, such as categories, from imported rows. This version omits those that are rare
+// or personal.
 func (c *Controller) SchemaToShare(ctx context.Context) (*schemas.Schema, error) {
 	return c.grownSchemaAt(ctx, "schema-to-share")
 }
 
-// DeclaredSchema returns the schema without any values that were learnt from imported rows.
+// DeclaredSchema returns the table's schema as it was declared, without any values, such as
+// categories, that imported rows have added to it.
 func (c *Controller) DeclaredSchema(ctx context.Context) (*schemas.Schema, error) {
 	return c.grownSchemaAt(ctx, "declared-schema")
 }
 
 func (c *Controller) grownSchemaAt(ctx context.Context, command string) (*schemas.Schema, error) {
 	s, err := c.schemaAt(ctx, command)
-	if errors.Is(err, errOlderNode) { // an older node's schemas never contain learnt values
+	// A node that runs an older version lacks this command. Such a node never adds values from
+	// imported rows to a schema, so its ordinary schema is the correct result.
+	if errors.Is(err, errOlderNode) {
 		return c.Schema(ctx)
 	}
 	return s, err

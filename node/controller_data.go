@@ -73,7 +73,8 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) error {
 	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
-	// An older node does not recognise newer schema fields, such as "key".
+	// If the running node reports an unknown schema field, such as "key", it must be running an
+	// older version of choir.
 	if errors.Is(err, schemas.ErrUnknownField) {
 		return fmt.Errorf("the node in %s responded with %w: %w", c.dir, err, errOlderNode)
 	}
@@ -115,7 +116,8 @@ func (c *Controller) ImportIDX(
 		return store.Imported{}, err
 	}
 	if len(b) == 0 {
-		// ignore this call's error in favour of the one returned below
+		// Record the rejected file on the node. A failure to record it is ignored, because the
+		// caller needs the error about the empty label file.
 		_ = c.NoteRefusal(ctx, importlog.Unreadable)
 		return store.Imported{},
 			usererr.WithKind(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
@@ -127,8 +129,8 @@ func (c *Controller) ImportIDX(
 		io.MultiReader(bytes.NewReader(b), io.LimitReader(images, length)))
 }
 
-// NoteRefusal records that a file was rejected before it was sent to the node. See
-// Store.NoteRefusal.
+// NoteRefusal records in the table's import log that a command rejected a file without sending it
+// to the node. See Store.NoteRefusal.
 func (c *Controller) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	path := c.path("refusal") + "&kind=" + url.QueryEscape(string(kind))
 	return c.call(ctx, http.MethodPost, path, nil, &struct{}{})
@@ -162,7 +164,9 @@ func orderOf(src store.Source) Order {
 func (c *Controller) transfer(
 	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
-	if o.CSV.Filter != nil { // use a separate URL, because an older node would ignore the filter
+	// A node that runs an older version would ignore the row filter and import every row. Filtered
+	// imports therefore use a separate URL, which such a node rejects.
+	if o.CSV.Filter != nil {
 		command += "-filtered"
 	}
 	body, err := encodeOrder(o, file)
@@ -212,15 +216,19 @@ func (c *Controller) backup(
 	return resp.Header, nil
 }
 
-// backupStopped returns the error for an interrupted backup. It asks the node for damaged tables,
-// because the node records any damage that the backup ran into.
+// backupStopped returns the error for an interrupted backup. A damaged table is a possible cause,
+// so backupStopped asks the node for the state of its tables and includes any damage in the
+// message.
 func (c *Controller) backupStopped(ctx context.Context, err error) error {
 	stopped := errors.New("the backup was interrupted")
-	// EOF errors add no information
+	// Add the underlying error to the message, unless it is an EOF error. An EOF would only repeat
+	// that the backup was interrupted.
 	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		stopped = fmt.Errorf("%w (%w)", stopped, err)
 	}
-	tables, _ := c.Tables(ctx) // on failure, the error below refers to the node's log
+	// If the tables cannot be listed, the function falls back to a general error that refers the
+	// user to the node's log.
+	tables, _ := c.Tables(ctx)
 	for _, t := range tables {
 		if t.Damaged != "" && (c.table == "" || c.table == t.Name) {
 			return fmt.Errorf("%w: table %s: %s; use --skip-damaged to back up the undamaged rows",
@@ -230,7 +238,8 @@ func (c *Controller) backupStopped(ctx context.Context, err error) error {
 	return fmt.Errorf("%w; see the node's log for the cause", stopped)
 }
 
-// Repair repairs all tables, or the named one. See Tables.Repair.
+// Repair repairs the table that was selected with Controller.Table, or all tables if none was
+// selected. See Tables.Repair.
 func (c *Controller) Repair(ctx context.Context, dryRun bool) (all []store.Repair, err error) {
 	path := c.path("repair")
 	if dryRun {

@@ -18,8 +18,9 @@ import (
 // Mended records the repair of a damaged or missing file.
 type Mended = sealedfile.Mended
 
-// damages returns all damage that the node has not repaired. Each error has a public text for the
-// coordinators, which does not depend on the contents of rows or on the number of damaged rows.
+// damages returns an error for each kind of file damage that the node has not repaired. Each error
+// has a detailed text for the node owner and a public text for the coordinators. The public text
+// reveals neither the contents nor the number of damaged rows.
 func (n *Node) damages() []*refusal.Error {
 	all := []*refusal.Error{n.id.LostTrust(), n.witness.Loss(), n.orders.Behind(),
 		n.lostTombstones(), n.trainer.Ledger.Loss()}
@@ -32,8 +33,8 @@ func (n *Node) damages() []*refusal.Error {
 	return slices.DeleteFunc(all, func(d *refusal.Error) bool { return d == nil })
 }
 
-// damage describes all damage, and how to fix it, for the node owner. It returns "" if there is
-// none.
+// damage returns a message for the node owner that describes all unrepaired file damage and how to
+// fix it. It returns "" if nothing is damaged.
 func (n *Node) damage() string {
 	var texts []string
 	for _, d := range n.damages() {
@@ -42,8 +43,8 @@ func (n *Node) damage() string {
 	return strings.Join(texts, ". Also, ")
 }
 
-// publicDamage describes the most serious damage for the coordinators. It returns "" if there is
-// none.
+// publicDamage returns the message that the coordinators receive about the node's most serious file
+// damage. It returns "" if nothing is damaged.
 func (n *Node) publicDamage() string {
 	if all := n.damages(); len(all) > 0 {
 		return all[0].Public.Sentence()
@@ -52,8 +53,8 @@ func (n *Node) publicDamage() string {
 }
 
 // lostTombstones returns an error if the tables have lost their tombstones, and nil otherwise. The
-// existence of tombstones would reveal that a customer was erased, so the coordinators receive only
-// the generic reason for damaged data.
+// error's text for the coordinators states only that data is damaged. Mentioning tombstones would
+// reveal that this node has erased a customer.
 func (n *Node) lostTombstones() *refusal.Error {
 	if err := n.tables.LostTombstones(); err != nil {
 		return refusal.New(err.Error(), reasons.DataDamaged)
@@ -61,7 +62,8 @@ func (n *Node) lostTombstones() *refusal.Error {
 	return nil
 }
 
-// damageToReleases returns the damage that prevents the node from installing releases, or nil.
+// damageToReleases returns an error if a damaged or lost file prevents the node from installing
+// releases, and nil otherwise.
 func (n *Node) damageToReleases() *refusal.Error {
 	if n.orders.LacksRecalls() {
 		return cmp.Or(n.id.LostTrust(), n.witness.Loss(), n.orders.Behind())
@@ -69,9 +71,10 @@ func (n *Node) damageToReleases() *refusal.Error {
 	return cmp.Or(n.id.LostTrust(), n.witness.Loss())
 }
 
-// damageToTrust returns the damage that prevents the node from acting on an audit record, or nil.
-// For erasure and recall orders, only the list of trusted coordinators must be intact: a node that
-// has lost its log heads must still obey a recall.
+// damageToTrust returns an error if a damaged or lost file prevents the node from acting on the
+// audit record r, and nil otherwise. Erasure and recall orders require only an intact list of
+// trusted coordinators, because a node must obey a recall even if it has lost its log heads. Other
+// records have the same requirements as releases.
 func (n *Node) damageToTrust(r audit.Record) *refusal.Error {
 	if _, isOrder := r.(*audit.Order); isOrder {
 		return n.id.LostTrust()
@@ -79,7 +82,8 @@ func (n *Node) damageToTrust(r audit.Record) *refusal.Error {
 	return n.damageToReleases()
 }
 
-// damageToTraining returns the damage that prevents the node from running any task, or nil.
+// damageToTraining returns an error if a damaged or lost file prevents the node from running any
+// task, and nil otherwise.
 func (n *Node) damageToTraining() *refusal.Error {
 	return cmp.Or(n.damageToReleases(), n.orders.Behind(), n.lostTombstones())
 }

@@ -12,8 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// disclosures lists, for the node owner, everything that a poll reveals about the node's condition,
-// with one line per item. The argument lists the updates that the node has sent.
+// disclosures describes to the node owner which status information and metrics the node sends to
+// the coordinators in each poll. It returns one line per item. The sent argument lists the updates
+// that the node has sent in rounds.
 func (n *Node) disclosures(sent []Sent) (lines []string) {
 	c := n.condition()
 	switch {
@@ -37,9 +38,10 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 	return lines
 }
 
-// explainWithheld explains to the node owner why metrics are withheld. The coordinators receive
-// only the general reason that the node's rows are protected. That wording could mislead the owner
-// into thinking that all updates use secure aggregation or noise, so this text is more specific.
+// explainWithheld explains to the node owner why the node sends no metrics to the coordinators. For
+// a node with protected rows, the text states what made the rows protected. The phrase "its rows
+// are protected", which the coordinators receive, could mislead the owner into thinking that all
+// updates use secure aggregation or noise.
 func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	switch rules := n.trainer.Policy; {
 	case rules.Protects() || rules.Masks().On:
@@ -50,12 +52,15 @@ func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	return c.Withheld
 }
 
-// roundDisclosure returns a line that states that the node still sends updates. It lists the jobs
-// whose latest update was sent without secure aggregation or noise.
+// roundDisclosure returns a status line for a node that sends no metrics. The line reminds the node
+// owner that the node still sends updates in rounds. It also names each job whose latest update was
+// sent without secure aggregation or noise.
 func roundDisclosure(sent []Sent) string {
 	latest := map[string]Sent{}
 	for _, s := range sent {
-		if s.Question == "" { // skip queries; a node that withholds metrics declines them
+		// Consider only updates, not responses to queries. This line is shown only for a node that
+		// sends no metrics, and such a node declines all queries.
+		if s.Question == "" {
 			latest[s.Job] = s
 		}
 	}

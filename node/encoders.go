@@ -10,8 +10,8 @@ import (
 	"choir.example/node/internal/examples"
 )
 
-// memoryPerEncoderLane is the node memory required for each text that the prediction server encodes
-// concurrently.
+// memoryPerEncoderLane determines how many texts the prediction server converts to vectors
+// concurrently: one text for each 128 MiB of the node's memory limit.
 const memoryPerEncoderLane = 128 << 20
 
 // openEncoders opens the cache of text encoders in the node's directory.
@@ -22,8 +22,8 @@ func (n *Node) openEncoders(pool *examples.Pool) {
 	pool.Backlog = embedding.New(n.tables, n.encoders, n.deps.Log)
 }
 
-// startEncoderCache downloads and evicts encoders in the background until ctx is cancelled or stop
-// is called.
+// startEncoderCache downloads the text encoders that the node needs and evicts others from the
+// cache. It runs in the background until ctx is cancelled or stop is called.
 func (n *Node) startEncoderCache(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

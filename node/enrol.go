@@ -12,14 +12,15 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Enrol adds the node to the token's federation. It generates a key, proves possession of the key
-// and saves the resulting certificate. Enrol can be called again with the same token or, until it
-// succeeds, with a different token or name. The key stays the same.
+// Enrol adds the node to the federation that issued the token. It generates a key, proves
+// possession of the key and saves the resulting certificate. It is safe to call Enrol again with
+// the same token. Until a call has succeeded, the token and the node's name may also be changed.
+// All calls use the same key.
 //
 // If the node is already enrolled, Enrol saves the token. A node that has lost contact with its
 // coordinators can use the token to find and trust the coordinators that issued it. The node enrols
-// again only if its certificate is too old to renew, or if the federation was restored from a
-// backup that does not include the node.
+// again in only two cases: its certificate is too old to renew, or the federation was restored from
+// a backup that does not include the node.
 //
 // Enrol fails if no coordinator responds. Use AwaitEnrolment to wait for one.
 func Enrol(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
@@ -50,8 +51,8 @@ func AwaitEnrolment(ctx context.Context, cfg Config, deps Deps, token *seal.Toke
 	})
 }
 
-// enrol implements Enrol and AwaitEnrolment. Its waiting argument is passed on as
-// membership.Deps.Waiting.
+// enrol implements Enrol and AwaitEnrolment. If the waiting function is not nil, it is called with
+// the reason before each retry; see membership.Deps.Waiting.
 func enrol(
 	ctx context.Context, cfg Config, deps Deps, token *seal.Token, waiting func(why error) error,
 ) error {

@@ -10,8 +10,8 @@ import (
 	"choir.example/node/store"
 )
 
-// startRetention expires rows and executes erasure orders, first immediately and then in the
-// background until stop is called.
+// startRetention removes rows whose retention period has ended, and executes erasure orders. It
+// does both once immediately, and then keeps doing so in the background until stop is called.
 func (n *Node) startRetention(ctx context.Context) (stop func()) {
 	stopExpiry, stopErasures := n.eraser.Start(ctx), n.erasures.Start(ctx)
 	return func() {
@@ -23,7 +23,8 @@ func (n *Node) startRetention(ctx context.Context) (stop func()) {
 // ErasureConfig holds the delay and the daily limit for officers' erasure orders.
 type ErasureConfig = erasure.Config
 
-// Erasure is a pending erasure order. Its rows are hidden but not yet destroyed.
+// Erasure is an erasure order that the node has not carried out yet. The customer's rows are
+// already hidden, but have not been destroyed.
 type Erasure = erasure.Pending
 
 // Erasures returns the erasure orders whose rows have not been destroyed yet, including the
@@ -46,8 +47,9 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Query the coordinator even if the row owner has no rows. Otherwise the query itself would
-	// reveal that the node has data about this owner.
+	// Ask a coordinator for the data needed to list the releases that this customer's rows may have
+	// affected. Send the request even if the customer has no rows here. Otherwise the request
+	// itself would reveal that the node has data about the customer.
 	if all, err := n.client.GetLearnt(ctx); err != nil {
 		o.ReleasesUnknown = err.Error()
 	} else {
@@ -64,8 +66,9 @@ func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) 
 	return n.eraser.Erase(ctx, id)
 }
 
-// EraseOwnerless destroys the rows and cached predictions that have no owner, in tables with an
-// owner column. It returns their counts. If confirm is false, it only counts them.
+// EraseOwnerless applies to tables that have an owner column. It destroys the rows and cached
+// predictions in which that column is empty, and returns their counts. If confirm is false, it only
+// counts them.
 func (n *Node) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
 	return n.eraser.Ownerless(ctx, confirm)
 }
@@ -75,14 +78,14 @@ func (n *Node) LiftTombstone(_ context.Context, id string, earlier bool) (*store
 	return n.tables.Lift(id, earlier)
 }
 
-// Expire hides expired rows immediately. If confirm is true, it also destroys them without any
-// further waiting period.
+// Expire immediately hides the rows whose retention period has ended. If confirm is true, it also
+// destroys those rows without any further waiting period.
 func (n *Node) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
 	return n.eraser.Sweep(ctx, store.Sweep{Confirm: confirm})
 }
 
-// erasureRequest is the body of the requests below. Owner ids are sent in the body and never in a
-// URL.
+// erasureRequest is the body of the control socket requests that show, erase and expire rows. A
+// customer's id is always sent in the body, never in a URL.
 type erasureRequest struct {
 	Owner   string   `json:"owner,omitempty"`
 	Earlier bool     `json:"earlier,omitempty"`

@@ -8,8 +8,8 @@ import (
 )
 
 // LocalEvaluation compares the federated, local and personal model on the node's own validation
-// rows. It never leaves the machine. Figure is the name of the metric, and Others is the federated
-// model's value; these field names are kept for compatibility.
+// rows. The comparison never leaves the machine. The Figure field holds the name of the metric, and
+// the Others field holds the federated model's value. These field names are kept for compatibility.
 type LocalEvaluation struct {
 	Model   string   `json:"model"`            // name of the model
 	Figure  string   `json:"figure"`           // name of the metric, such as accuracy
@@ -19,8 +19,8 @@ type LocalEvaluation struct {
 	Alone *float64 `json:"alone,omitempty"`
 	// Personal is the metric of the personal model, if the node serves one.
 	Personal *float64 `json:"personal,omitempty"`
-	// Later compares the same models on rows that arrived after they were trained. It is nil until
-	// there are enough such rows.
+	// Later compares the federated, local and personal model on rows that arrived after the models
+	// were trained. It is nil until there are enough such rows.
 	Later *LaterEvaluation `json:"later,omitempty"`
 	// Refused is the newest release that was rejected because it is worse on this node's rows.
 	Refused *RefusedRelease `json:"refused,omitempty"`
@@ -56,7 +56,8 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	if n.server == nil {
 		return all
 	}
-	// add models that have only live metrics, as with alone: false
+	// Add the served models that have live metrics but no result on the validation rows. This
+	// happens, for example, on a node that is configured with alone: false.
 	for _, used := range n.server.InUse() {
 		listed := slices.ContainsFunc(all, func(e LocalEvaluation) bool { return e.Model == used.Name })
 		if later := n.live.Later(used.Name); later != nil && !listed {

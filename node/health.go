@@ -28,8 +28,9 @@ func (n *Node) newHealth(address string) (*health, error) {
 			return
 		}
 		inference.Reply(w, http.StatusOK, struct {
-			Ready   bool   `json:"ready"`
-			Damaged string `json:"damaged,omitempty"` // damage that does not affect predictions
+			Ready bool `json:"ready"`
+			// Damaged describes any file damage that does not prevent the node from being ready.
+			Damaged string `json:"damaged,omitempty"`
 		}{true, n.damage()})
 	})
 	mux.Handle("GET /metrics", promhttp.HandlerFor(n.metrics.registry, promhttp.HandlerOpts{}))

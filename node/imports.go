@@ -11,8 +11,9 @@ import (
 // maxTableConditions is the maximum number of tables reported in a poll.
 const maxTableConditions = 16
 
-// tableConditions reports when each table last accepted rows and last rejected a file. It does not
-// access the disk. Tables that cannot be opened are omitted, because they are reported as damage.
+// tableConditions returns, for each table, when it last accepted rows and when it last rejected a
+// file. The node sends these times to the coordinators. The function does not access the disk. It
+// omits tables that cannot be opened, because the node reports those separately as damaged.
 func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	tables, _ := n.tables.All()
 	for _, table := range tables[:min(len(tables), maxTableConditions)] {
@@ -30,7 +31,8 @@ func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	return all
 }
 
-// handleRefusal records that a command rejected a file before sending it to the node.
+// handleRefusal records a rejected file in the table's import log. An import command sends this
+// request when it rejects a file itself, so that the node never receives the file.
 func (n *Node) handleRefusal(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {

@@ -27,7 +27,8 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 		return false
 	}
 	if (s.remote || s.requireToken) && !isProbe(r.URL.Path) && !s.token.authorizes(r) {
-		// Health probes need no token, because they reveal no more than an open port does.
+		// The request needs the token but does not have it. Health probes are exempt from this
+		// check, because they reveal no more than an open port does.
 		s.fail(w, r, newRequestError(failedToken, errToken))
 		return false
 	}
@@ -42,8 +43,9 @@ func isProbe(path string) bool { return path == "/v2/health/live" || path == "/v
 func (s *Server) admitOrigin(w http.ResponseWriter, r *http.Request) bool {
 	origins := r.Header["Origin"]
 	if len(origins) == 0 {
-		// A browser that omits Origin still sends Sec-Fetch-Site, which identifies requests from
-		// other sites. GET and HEAD are harmless, so they are allowed.
+		// The request has no Origin header, but it may still come from a web page. In that case the
+		// browser's Sec-Fetch-Site header shows that another site sent it. Reject such requests,
+		// except for GET and HEAD, which are harmless.
 		if site := r.Header.Get("Sec-Fetch-Site"); (site == "cross-site" || site == "same-site") &&
 			r.Method != http.MethodGet && r.Method != http.MethodHead {
 			s.fail(w, r, newRequestError(failedOrigin,

@@ -29,23 +29,29 @@ type Config struct {
 
 // Deps holds the dependencies that the caller provides to a prediction server.
 type Deps struct {
-	Log     *slog.Logger
-	Now     func() time.Time
-	Rand    io.Reader    // used to generate prediction ids and the token
-	Store   *store.Store // stores feedback if Tables is nil
+	Log  *slog.Logger
+	Now  func() time.Time
+	Rand io.Reader // used to generate prediction ids and the token
+	// Store is the single table in which feedback is stored. It is used only if Tables is nil.
+	Store   *store.Store
 	Metrics *Metrics
 	Replies Replies // may be nil
 	// Listener, if not nil, is used instead of listening on Config.HTTP. It is closed with the
 	// server.
 	Listener net.Listener
-	Tables   *store.Tables // stores feedback and rows; may be nil
-	// NeedKeys makes the server reject rows and feedback that have no key.
+	// Tables holds the node's tables, in which the server stores feedback and the rows that clients
+	// send. It may be nil.
+	Tables *store.Tables
+	// NeedKeys makes the server reject rows and feedback that have no value in the table's key
+	// column. The key is needed to detect duplicates.
 	NeedKeys bool
-	// HistoryRows limits how many of a table's newest rows are loaded to look up customers'
-	// histories. The limit is divided among all recommenders. 0 means all rows.
+	// HistoryRows limits how many of a table's newest rows the server loads to look up each
+	// customer's past items for recommender models. The limit is divided equally among all
+	// recommenders. 0 means all rows.
 	HistoryRows int
-	// RememberedBytes limits the memory of the cache of recent predictions, which feedback refers
-	// to. If it is 0, the cache holds up to 100,000 rows, or 128 MiB of images.
+	// RememberedBytes is the memory limit of the cache of recent predictions. The cache lets a
+	// client send feedback with only a prediction's id. If the limit is 0, the cache holds up to
+	// 100,000 rows, or 128 MiB of images.
 	RememberedBytes int64
 	// RequestBytes is the memory budget for requests in progress. Requests wait until enough of it
 	// is free. A request that needs more than three times the budget is rejected. 0 means no limit.
@@ -53,9 +59,10 @@ type Deps struct {
 	// Personal returns a function that converts a served release's outputs into those of its
 	// personal model. It returns nil if the release has no personal model. The field may be nil.
 	Personal func(release *model.Model) func(rows []schemas.Row, outputs []float32)
-	// Encode replaces the texts in rows with the vectors from their columns' encoders, and returns
-	// the number of truncated texts. Its error matches fs.ErrNotExist while an encoder is being
-	// downloaded. The field may be nil if no release uses an encoder.
+	// Encode replaces the texts in rows with the vectors that each column's text encoder produces.
+	// It returns the number of texts that were too long and were truncated. While an encoder is
+	// still being downloaded, Encode returns an error that matches fs.ErrNotExist. The field may be
+	// nil if no release uses an encoder.
 	Encode func(s *schemas.Schema, rows []schemas.Row) (cut int, err error)
 }
 

@@ -104,7 +104,8 @@ func jsonTypeName(t reflect.Type) string {
 }
 
 // decodeInfer decodes a prediction request and the binary data after it, and passes the request to
-// the callback. The callback may retain only the request's strings.
+// the callback. The request's slices are reused afterwards, so the callback may retain only its
+// strings.
 //
 // Most requests are simple enough for fastParser, which is five times as fast as encoding/json but
 // supports only a subset of JSON. All other requests, including invalid ones, fall back to
@@ -131,9 +132,10 @@ func decodeInfer(text, tensors []byte, use func(req *inferRequest) error) error 
 	return use(&req)
 }
 
-// fastParser holds the unparsed remainder of a JSON text and the request parsed so far. Each method
-// consumes the next element if it has the expected form. The slices in the parsed request point
-// into the parser's buffers, which are reused for the next request.
+// fastParser is a fast JSON parser for simple prediction requests. It holds the text that remains
+// to be parsed, and the request parsed so far. Each method consumes the next JSON element, or
+// returns false if that element does not have the expected form. The slices in the parsed request
+// point into the parser's buffers, which are reused for the next request.
 type fastParser struct {
 	text   string
 	req    inferRequest
@@ -144,7 +146,8 @@ type fastParser struct {
 
 var fastParserPool = sync.Pool{New: func() any { return new(fastParser) }}
 
-// maxPooledValues is the maximum buffer capacity, in values, that a pooled parser keeps.
+// maxPooledValues limits the buffers that a fastParser keeps between requests. Buffers with room
+// for more values than this are discarded.
 const maxPooledValues = 4096
 
 // clear resets the parser for reuse.
@@ -158,8 +161,9 @@ func (q *fastParser) clear() {
 		q.values[:0]
 }
 
-// infer parses a request of the form {"id":"…","model_name":"…","inputs":[…]}. It returns false if
-// the text has escapes, exponents or other fields.
+// infer parses a prediction request of the form {"id":"…","model_name":"…","inputs":[…]}. It
+// returns false if the text has escaped characters, numbers with exponents or any other field. The
+// caller then falls back to encoding/json.
 func (q *fastParser) infer(text string) bool {
 	q.text = text
 	ok := q.object(func(key string) (ok bool) {

@@ -8,10 +8,10 @@ import (
 	"choir.example/node/store"
 )
 
-// DeleteImport deletes an import from the store. It also evicts cached predictions, so that later
-// feedback cannot restore the deleted rows. Deleting the feedback import evicts all of the table's
-// predictions. Deleting any other import evicts the predictions whose histories were read from the
-// store.
+// DeleteImport deletes an import from the store. It also evicts some cached predictions, because
+// later feedback on them could store the deleted data again. If the deleted import is the one that
+// holds feedback, all of the table's predictions are evicted. Otherwise, only the predictions of
+// models that read customers' past items from the table are evicted.
 func (s *Server) DeleteImport(id string) (store.Import, error) {
 	if s.deps.Tables == nil {
 		return s.DeleteImportOf(s.deps.Store, id)
@@ -30,7 +30,9 @@ func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, er
 	defer s.recent.erasing.Unlock()
 	before := table.Revision()
 	deleted, err := table.Delete(id)
-	if table.Revision() != before { // the rows may have been deleted even if err is not nil
+	// Delete can fail after it has already removed the rows. Check whether the table has changed,
+	// instead of relying on err.
+	if table.Revision() != before {
 		s.recent.erase(func(m *model.Model) bool {
 			if own, _ := s.deps.table(m.Schema); own != table {
 				return false

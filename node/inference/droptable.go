@@ -5,8 +5,8 @@ import (
 	"choir.example/node/store"
 )
 
-// DropTable drops a table from Deps.Tables. It also evicts the table's cached predictions, so that
-// later feedback cannot restore its rows.
+// DropTable drops a table from Deps.Tables. It also evicts the cached predictions of the table's
+// models, because later feedback on them could store the dropped data again.
 func (s *Server) DropTable(name string) (store.Table, error) {
 	if s.deps.Tables == nil {
 		return store.Table{}, store.ErrNoTable
@@ -17,7 +17,9 @@ func (s *Server) DropTable(name string) (store.Table, error) {
 	s.recent.erase(func(m *model.Model) bool { return m.Schema.Name == gone.Name })
 	for _, m := range s.models() {
 		if m.histories != nil && m.model.Schema.Name == gone.Name {
-			_ = m.histories.refresh() // clear the histories from memory; later requests report any error
+			// Reload the recommender's customer histories, so that the dropped table's rows leave
+			// memory. If this fails, the next request retries and reports the error.
+			_ = m.histories.refresh()
 		}
 	}
 	return gone, err

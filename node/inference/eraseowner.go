@@ -10,15 +10,18 @@ import (
 	"choir.example/node/store"
 )
 
-// FindOwner adds a row owner's cached predictions to o, which already describes the owner's rows in
-// the tables.
+// FindOwner searches the prediction cache for the row owner (customer) that o describes, and adds
+// the matching predictions to o. The caller must already have added the owner's rows from the
+// tables.
 func (s *Server) FindOwner(o *store.Owned) { s.recent.search(o, s.deps.Now(), false) }
 
-// Forget calls the change function, which hides or destroys rows, and then removes those rows from
-// the server's memory. Predictions are not blocked in the meantime: they use the old customer
-// histories until the new ones are loaded. When Forget returns, the histories contain none of the
-// rows. If the erased argument is not nil, Forget also evicts that row owner's cached predictions.
-// Forget must not be called concurrently.
+// Forget calls the change function, which hides or destroys rows in the tables. It then reloads the
+// customer histories that recommenders keep in memory, so that the histories no longer contain
+// those rows when Forget returns. Predictions continue during the call, and use the old histories
+// until the new ones are loaded.
+//
+// If the erased argument is not nil, Forget also evicts the cached predictions of the customer that
+// it describes. Forget must not be called concurrently.
 func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	var all []*histories
 	for _, m := range s.models() {
@@ -29,7 +32,9 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	}
 	err := change()
 	for _, h := range all {
-		_ = h.read() // on failure, the next request retries and reports the error
+		// If the histories cannot be reloaded, the next prediction request retries and reports the
+		// error.
+		_ = h.read()
 		h.allowStale.Store(false)
 	}
 	if erased != nil {
@@ -40,16 +45,19 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	return err
 }
 
-// searchBatchSize is the number of predictions that search examines before it releases the lock to
-// let new predictions in.
+// searchBatchSize is the number of cached predictions that the search method examines at a time.
+// Between batches, search releases the cache's lock, so that new predictions are not blocked for
+// long.
 const searchBatchSize = 512
 
-// search adds a row owner's cached predictions to o. If the erase argument is true, it also evicts
-// them and overwrites their inputs.
+// search finds the cached predictions of the row owner (customer) that o describes, and adds them
+// to o. If the erase argument is true, it also evicts those predictions and overwrites their
+// inputs.
 //
-// An evicted prediction may also contain rows that have no owner. Those rows stay in the count of
-// ownerless rows until the prediction would have expired. Otherwise, the drop in that count would
-// reveal that the node had data about the erased owner.
+// The node also reports how many cached rows have no owner. One prediction can contain both such
+// rows and rows of the erased owner. If evicting it lowered the reported number, that would reveal
+// that the node had data about the owner. The ownerless rows are therefore still counted until the
+// prediction would have expired.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 	tests := map[modelRef]func(id func() string, at time.Time, row schemas.Row) bool{}
 	m.mu.Lock()
@@ -61,7 +69,7 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 			m.mu.Lock()
 		}
 		r := &m.ring[n%uint64(len(m.ring))]
-		if n < m.first { // evicted while the lock was released
+		if n < m.first { // This prediction was evicted while the loop had released the lock.
 			continue
 		}
 		if !o.Nobody {
@@ -75,7 +83,9 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		k, values := m.models[r.model], m.values(r)
 		schema := k.model.Schema
 		k.refs = 0
-		if k.extended != nil { // the extended rows hold owner ids that the release's rows lack
+		if k.extended != nil {
+			// This prediction was also parsed with the table's additional columns. Search that
+			// version of its rows, because it holds owner ids that the release's schema may lack.
 			schema, values = k.extended, values[r.count*r.width:]
 		}
 		if tests[k] == nil {
@@ -111,7 +121,8 @@ func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
 }
 
 // hasZonelessTime reports whether the inputs contain a time that is written as text without a time
-// zone. readRows must already have read the inputs into the scratch buffers.
+// zone. It examines the values that readRows stores in the space argument, so readRows must be
+// called first.
 func hasZonelessTime(schema *schemas.Schema, in inputs, space *scratch) bool {
 	for i := range schema.Columns {
 		c := &schema.Columns[i]

@@ -16,14 +16,18 @@ import (
 // ErrorReply is the JSON object that the prediction server and the control socket return for a
 // failed request.
 type ErrorReply struct {
-	Error  string `json:"error"`
-	Reason string `json:"reason,omitempty"`  // machine-readable; listed in docs/internals/wire.md
-	BadRow bool   `json:"bad_row,omitempty"` // the error is a validate.BadRow
-	Strict bool   `json:"strict,omitempty"`  // the rows would be accepted if the schema had grow: true
+	Error string `json:"error"`
+	// Reason is a machine-readable error code. The codes are listed in docs/internals/wire.md.
+	Reason string `json:"reason,omitempty"`
+	// BadRow is true if the error is about one invalid row (a validate.BadRow).
+	BadRow bool `json:"bad_row,omitempty"`
+	// Strict is true if the rejected rows would have been accepted with grow: true in the table's
+	// schema.
+	Strict bool `json:"strict,omitempty"`
 }
 
-// namedErrors maps reason names to the errors that callers check for. If an error matches several
-// entries, the first is used.
+// namedErrors lists the values of ErrorReply.Reason, each with the sentinel error that it
+// represents. If an error matches several sentinel errors, the first in the list is used.
 var namedErrors = []struct {
 	name string
 	err  error
@@ -63,7 +67,8 @@ var namedErrors = []struct {
 	{string(reasons.AwaitsEnrolment), reasons.AwaitsEnrolment},
 }
 
-// NewErrorReply returns the reply for err, with the reason that clients can check for.
+// NewErrorReply returns the reply for err. If err matches a known sentinel error, the reply's
+// Reason field holds the code for that error.
 func NewErrorReply(err error) ErrorReply {
 	e := ErrorReply{Error: err.Error(), Strict: errors.Is(err, growth.ErrStrict)}
 	for _, r := range namedErrors {

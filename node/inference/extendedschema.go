@@ -9,15 +9,18 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// When a request contains a value that is not in the release's schema, the value is replaced for
-// the prediction. However, the table's schema may have grown to include that value. The table may
-// also have key, owner and other columns that the release lacks. Feedback must store all of this
-// data, as an import would, so such inputs are parsed a second time with an extended schema. For
-// values that are in neither schema, see rawinputs.go.
+// A prediction request is parsed with the schema of the release, which can lose information. A
+// value that this schema does not list is replaced, although the table's schema may have grown to
+// include the value. The table may also have columns that the release lacks, such as a key or an
+// owner.
+//
+// When feedback arrives, the request's inputs are stored as a row, and that row must be as complete
+// as an imported one. Such requests are therefore parsed a second time with an "extended schema",
+// which combines both schemas. For values that are in neither schema, see rawinputs.go.
 
-// extendedSchema caches the extended schema of a release. That is the release's schema, with each
-// column that has grown replaced by the table's version, followed by the table's additional
-// columns.
+// extendedSchema caches the combination of a release's schema and its table's schema. The combined
+// schema starts with the release's columns. If the table's version of a column accepts more values,
+// that version is used. The columns that only the table has come last.
 type extendedSchema struct {
 	once  sync.Once
 	known map[string]bool // names of the release's columns
@@ -26,8 +29,8 @@ type extendedSchema struct {
 	own, extended *schemas.Schema
 }
 
-// of returns the extended schema, given the schemas of a release and of its table (own). It returns
-// nil if the table's schema adds nothing to the release's.
+// of returns the combination of a release's schema and its table's schema, which is the own
+// argument. It returns nil if the table's schema adds no columns or values to the release's.
 func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -59,9 +62,12 @@ func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	return w.extended
 }
 
-// extendedSchemaOf returns the extended schema of a release, or nil if there is none.
+// extendedSchemaOf returns a release's schema, extended with the columns and values that only its
+// table has. It returns nil if the node has no such table, or if the table adds nothing.
 func (s *Server) extendedSchemaOf(m *release) *schemas.Schema {
-	table, _ := s.deps.table(m.model.Schema) // any error is reported when feedback arrives
+	// A prediction must not fail because its table cannot be opened. The error is reported later,
+	// when feedback needs the table.
+	table, _ := s.deps.table(m.model.Schema)
 	if table == nil {
 		return nil
 	}
@@ -80,7 +86,8 @@ func (s *Server) extraInputs(m *release) (names []string) {
 	return names
 }
 
-// forRelease returns the inputs without the columns that only the table has.
+// forRelease returns the request's inputs that the release should read. It removes the inputs for
+// columns that are in the table's schema but not in the release's.
 func (s *Server) forRelease(m *release, in inputs) inputs {
 	m.extended.once.Do(func() {
 		m.extended.known = map[string]bool{}
@@ -112,14 +119,19 @@ func (in inputs) without(drop func(Tensor) bool) inputs {
 	return rest
 }
 
-// readExtended parses all inputs of a prediction again with the extended schema. This is needed if
-// the release used only some of the inputs, or if it replaced values that may be in the table's
-// schema. The scratch buffers must hold the values that were parsed for the release. It returns an
-// error if an additional column has an invalid value.
+// readExtended parses a prediction's inputs a second time, with the columns and values that only
+// the table's schema has. It saves the result in p, so that later feedback can store a complete
+// row. The second pass is needed, for example, if the release ignored some inputs or replaced
+// values that it does not list.
+//
+// The space argument must still hold the values that were parsed for the release. readExtended
+// returns an error if one of the table's additional columns has an invalid value.
 func (s *Server) readExtended(
 	p *prediction, m *release, all, read inputs, warnings *predictor.Warnings, space *scratch,
 ) (err error) {
-	table, _ := s.deps.table(m.model.Schema) // any error is reported when feedback arrives
+	// A prediction must not fail because its table cannot be opened. The error is reported later,
+	// when feedback needs the table.
+	table, _ := s.deps.table(m.model.Schema)
 	if p.rows == nil || table == nil || table.Schema() == nil {
 		return nil
 	}
@@ -132,7 +144,9 @@ func (s *Server) readExtended(
 		if p.extendedRows, err = readRows(extended, all, warned.Add, again); err == nil {
 			p.extended, schema, rows, read, warnings, space = extended, extended, p.extendedRows, all, warned, again
 		} else if !further {
-			err = nil // feedback falls back to the rows parsed for the release
+			// The second parse failed, but the request has no inputs beyond those that the release
+			// read. Feedback can store the rows from the first parse, so ignore the error.
+			err = nil
 		}
 	}
 	if own.Grow {
@@ -145,8 +159,8 @@ func hasPart(columns []schemas.Column) bool {
 	return slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
-// storesMoreTexts reports whether the extended schema stores the text of a column that the release
-// only hashes.
+// storesMoreTexts reports whether there is a column whose full text is kept by the extended schema
+// (the release's schema combined with the table's), but is only hashed by the release's schema.
 func storesMoreTexts(extended, release *schemas.Schema) bool {
 	for i := range release.Columns {
 		if extended.Columns[i].KeepsText() && !release.Columns[i].KeepsText() {
@@ -156,12 +170,14 @@ func storesMoreTexts(extended, release *schemas.Schema) bool {
 	return false
 }
 
-// rowsForStore converts a prediction's rows to the table's schema. It returns nil if the schemas
-// are unrelated.
+// rowsForStore converts a prediction's rows to the table's schema. It returns nil if rows cannot be
+// converted between the two schemas.
 func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schemas.Row) {
 	m := s.models()[p.model.Name]
 	if m == nil {
-		m = new(release) // placeholder; only its conversion caches are used
+		// The model is no longer being served. Use an empty release instead, because the code below
+		// needs only its caches of schema conversions.
+		m = new(release)
 	}
 	terms := m.toStore.between(p.model.Schema, own)
 	if terms == nil {
@@ -172,7 +188,9 @@ func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schema
 		row = terms.Convert(row)
 		if extended != nil {
 			for k, x := range extended.Convert(p.extendedRows[i]) {
-				if !math.IsNaN(x) { // keep a time that the server filled in
+				// Prefer the value that was parsed with the extended schema, unless it is missing.
+				// This keeps a time that the server filled in because the request had none.
+				if !math.IsNaN(x) {
 					row[k] = x
 				}
 			}

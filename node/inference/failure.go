@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Reasons for failed requests. They are also the label values of the failure metric.
+// These constants are the reasons why a request can fail. They are also the values of the "reason"
+// label of the Prometheus metric that counts failed requests.
 const (
 	failedBody     = "body"     // the body is not a valid request
 	failedEncoding = "encoding" // unknown Content-Encoding
@@ -17,7 +18,7 @@ const (
 	failedToken    = "token"
 	failedOrigin   = "origin"  // the web page's origin is not allowed
 	failedHost     = "host"    // the Host header does not name this machine
-	failedEncoder  = "encoder" // the model's encoder is being downloaded
+	failedEncoder  = "encoder" // the model's text encoder is still being downloaded
 	failedOther    = "other"
 )
 

@@ -28,8 +28,8 @@ type Feedback struct {
 	// is no longer cached.
 	Inputs []Tensor `json:"inputs,omitempty"`
 	Model  string   `json:"model,omitempty"` // name of the model; required only with Inputs
-	// Row is the number of the prediction's row that Outcome applies to, counted from 1. 0 means
-	// all rows. If Row is set, Inputs may contain just that row.
+	// Row selects one row of a prediction that had several rows, counting from 1. Outcome then
+	// applies to that row only, and Inputs may contain just that row. 0 means all rows.
 	Row int `json:"row,omitempty"`
 	// Replace is true if Outcome corrects and replaces earlier feedback.
 	Replace bool `json:"replace,omitempty"`
@@ -40,14 +40,15 @@ type FeedbackTaken struct {
 	PredictionID string `json:"prediction_id"` // copied from the feedback
 	Model        string `json:"model"`         // name of the model that made the prediction
 	Examples     int    `json:"examples"`      // number of rows added
-	// Corrected is the number of existing rows that were relabelled or, for a recommender, removed
-	// from the items reported earlier.
+	// Corrected is the number of stored rows whose label this feedback changed. For a recommender,
+	// it is the number of previously reported items that this feedback removed.
 	Corrected int `json:"corrected,omitempty"`
 	Expired   int `json:"expired,omitempty"` // rows skipped because their retention period has ended
 	Blocked   int `json:"blocked,omitempty"` // rows skipped because their customer was erased
 
-	// Grown describes what the rows added to the schema of a table that has grow: true. It is nil
-	// if the schema did not change.
+	// Grown describes how the table's schema was extended to accept the new rows, for example with
+	// a new category. That happens only if the schema has grow: true. Grown is nil if the schema
+	// did not change.
 	Grown *growth.Grown `json:"grown,omitempty"`
 }
 
@@ -120,8 +121,8 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	return answer, nil
 }
 
-// addOutcomes stores the outcomes' rows, grows the table's schema as needed, and updates the
-// histories of all models to match.
+// addOutcomes stores the labelled rows of a feedback request, and extends the table's schema if the
+// rows need that. It also adds the rows to the customer histories that recommenders keep in memory.
 func (s *Server) addOutcomes(
 	table *store.Store, own *schemas.Schema, growth *growth.Growth, outcomes []outcome, replace bool,
 	now time.Time,
@@ -141,9 +142,10 @@ func (s *Server) addOutcomes(
 	return taken, err
 }
 
-// recordOutcomes adds new outcomes to the serving statistics, if the release that made the
-// prediction is still being served. It skips corrections, because they would be counted twice. It
-// also skips labels that are not in the release's schema, and rows that the table currently hides.
+// recordOutcomes adds newly reported outcomes to the statistics that are used to evaluate a canary
+// release. It does nothing if the release that made the prediction is no longer being served. It
+// skips corrections of earlier feedback, which would be counted twice. It also skips labels that
+// the release's schema does not list, and rows that are hidden pending erasure.
 func (s *Server) recordOutcomes(
 	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
 ) {

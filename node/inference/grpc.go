@@ -15,14 +15,16 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 
-	// accept compressed requests; size limits apply to the decompressed ones
+	// This import makes the server accept gzip-compressed requests. Size limits apply after
+	// decompression.
 	_ "google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
-// grpcServer serves the protocol over gRPC on a second port. It shares the models, access rules and
-// memory limits of the HTTP server. It does not check origins, because web pages cannot use gRPC.
+// grpcServer serves the Open Inference Protocol over gRPC on a second port. It shares the models,
+// access rules and memory limits of the HTTP server. It does not check origins, because web pages
+// cannot use gRPC.
 type grpcServer struct {
 	inference.UnimplementedGRPCInferenceServiceServer
 	*Server
@@ -69,8 +71,8 @@ func (g *grpcServer) start() (stop func()) {
 	}
 }
 
-// admit is an interceptor that checks the bearer token on a non-loopback address, or if
-// Config.RequireToken is set. Health probes are exempt.
+// admit is a gRPC interceptor that checks the bearer token. The token is required if the server
+// listens on a non-loopback address or Config.RequireToken is set. Health probes never need it.
 func (g *grpcServer) admit(
 	ctx context.Context, req any, call *grpc.UnaryServerInfo, answer grpc.UnaryHandler,
 ) (any, error) {
@@ -254,7 +256,9 @@ func jsonParameters(parameters map[string]*inference.InferParameter) any {
 			out[name] = jsonvalue.Number(strconv.FormatInt(v.Int64Param, 10))
 		case *inference.InferParameter_Uint64Param:
 			out[name] = jsonvalue.Number(strconv.FormatUint(v.Uint64Param, 10))
-		default: // for other types, only the parameter's presence matters
+		// The server never reads parameter values of any other type. It only checks whether such a
+		// parameter is present, so the value needs no conversion.
+		default:
 			out[name] = p
 		}
 	}

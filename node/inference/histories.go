@@ -12,15 +12,21 @@ import (
 	"choir.example/node/store"
 )
 
-// histories looks up customers' histories in the node's own rows, so that a request to a
-// recommender only needs to identify the customer. It is nil for other kinds of model.
+// histories holds each customer's past items, such as purchases, which it loads from the node's
+// table. A request to a recommender therefore only needs to identify the customer. Models other
+// than recommenders have a nil *histories.
 type histories struct {
-	schema     *schemas.Schema
-	deps       *Deps      // provides the table, which may be created or dropped at any time
-	lock       *tableLock // the table's lock; acquire it before mu
-	maxRows    func() int // Server.HistoryRows
-	fromStore  conversionCache
-	allowStale atomic.Bool // requests may use outdated histories; see Forget
+	schema *schemas.Schema
+	// deps is used to look up the table on each use, because the table may be created or dropped at
+	// any time.
+	deps *Deps
+	lock *tableLock // the table's lock; acquire it before mu
+	// maxRows returns how many of the table's newest rows to load; see Server.HistoryRows.
+	maxRows   func() int
+	fromStore conversionCache
+	// allowStale is true while Server.Forget is removing rows. Requests then use the outdated
+	// histories instead of waiting for a reload.
+	allowStale atomic.Bool
 
 	mu       sync.Mutex        // guards the fields below
 	holdings *schemas.Holdings // the items that each customer has; nil until first loaded
@@ -29,8 +35,9 @@ type histories struct {
 	limit    int               // value of maxRows when holdings was loaded
 }
 
-// tableLock is held while feedback or rows are written to a table and to the histories of its
-// models. It is also held while histories are loaded from the table.
+// tableLock keeps a table consistent with the customer histories that recommenders hold in memory.
+// The server holds it while writing feedback or rows to both. It also holds the lock while loading
+// the histories from the table.
 type tableLock struct {
 	sync.Mutex
 	writing atomic.Bool
@@ -51,9 +58,10 @@ func (f *tableLock) lockForWrite() (done func()) {
 	}
 }
 
-// newHistories loads a recommender's histories immediately, so that no request has to wait for
-// them. Before that, it shrinks the histories of the other recommenders to their new share of
-// Deps.HistoryRows.
+// newHistories loads the customers' past items for a recommender model, and returns nil for other
+// models. It loads them immediately, so that no request has to wait. All recommenders share the row
+// limit Deps.HistoryRows, so newHistories first reloads the other recommenders with their reduced
+// share.
 func (s *Server) newHistories(m *model.Model) *histories {
 	if s.deps.Store == nil && s.deps.Tables == nil || schemas.NewHoldings(m.Schema, nil) == nil {
 		return nil
@@ -68,20 +76,23 @@ func (s *Server) newHistories(m *model.Model) *histories {
 	h := &histories{schema: m.Schema, deps: &s.deps, lock: s.tableLockOf(m.Schema),
 		maxRows: s.HistoryRows}
 	for _, one := range append(others, h) {
-		_ = one.refresh() // on failure, the next request retries and reports the error
+		// If the histories cannot be loaded, the next prediction request retries and reports the
+		// error.
+		_ = one.refresh()
 	}
 	return h
 }
 
-// HistoryRows returns how many of a table's newest rows each recommender uses to look up histories.
-// 0 means all rows.
+// HistoryRows returns how many of a table's newest rows each recommender loads to look up
+// customers' past items. 0 means all rows.
 func (s *Server) HistoryRows() int {
 	n := max(int(s.recommenders.Load()), 1)
 	return (s.deps.HistoryRows + n - 1) / n
 }
 
-// fresh reports whether the loaded histories are up to date with the table. A write in progress is
-// ignored, because a request does not need to see rows that have not been acknowledged yet.
+// fresh reports whether the customer histories in memory are up to date with the table. They still
+// count as up to date if they lack only a write that is in progress. That write has not been
+// acknowledged to its client yet, so no request needs to see its rows.
 func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
@@ -96,7 +107,8 @@ func (h *histories) fresh() bool {
 	return behind == 0 || behind == 1 && h.lock.writing.Load()
 }
 
-// refresh calls h.read, unless outdated histories are currently allowed.
+// refresh reloads the customer histories if they are out of date. While Server.Forget is removing
+// rows, it keeps the old histories instead, so that requests are not blocked.
 func (h *histories) refresh() error {
 	h.mu.Lock()
 	usable := h.holdings != nil && h.allowStale.Load()
@@ -107,12 +119,16 @@ func (h *histories) refresh() error {
 	return h.read()
 }
 
-// read reloads the histories if the table was changed by something other than this server.
+// read reloads the customer histories from the table if they are out of date, for example after a
+// file import. The server's own writes normally need no reload, because applyStored adds them
+// directly.
 func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}
-	h.lock.Lock() // during a write, a row may be in the table but not yet in h.holdings
+	// Wait for any write in progress. A write stores a row in the table first and in h.holdings
+	// afterwards, and a reload must not run between those two steps.
+	h.lock.Lock()
 	defer h.lock.Unlock()
 	if h.fresh() {
 		return nil
@@ -132,8 +148,9 @@ func (h *histories) read() error {
 	return nil
 }
 
-// complete fills in missing histories and times in rows. It returns the items that each row's owner
-// already has.
+// complete prepares a recommender's input rows. If a row has no list of past items, complete looks
+// them up for the row's customer. It also fills in a missing time. For each row, it returns all the
+// items that the customer already has.
 func (h *histories) complete(
 	rows []schemas.Row, now time.Time, warnings *predictor.Warnings,
 ) (has [][]int32, err error) {
@@ -157,9 +174,9 @@ func (h *histories) complete(
 	return has, nil
 }
 
-// applyStored updates the loaded histories with feedback or rows that the table has just stored,
-// which avoids a full reload. The own argument is the table's schema, and the before argument is
-// the table's revision prior to the write.
+// applyStored updates the customer histories in memory with rows that the server has just written
+// to the table, which avoids a full reload. The own argument is the table's schema. The before
+// argument is the table's revision prior to the write.
 func (h *histories) applyStored(
 	table *store.Store, own *schemas.Schema, taken store.Taken, before uint64,
 ) {

@@ -51,12 +51,14 @@ func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err
 		return nil, fmt.Errorf("input %s: %w", name, err)
 	}
 	need := min(rows+decoding, r.bytes)
-	// The wait is bounded, because requests that hold memory only compute and never block.
+	// Acquire needs no timeout. A request that has reserved image memory only computes and never
+	// blocks, so it always releases the memory eventually.
 	return func() { r.free.Release(need) }, r.free.Acquire(context.Background(), need)
 }
 
-// largestImage returns the peak memory needed to decode any one of the images. It returns an error
-// if an image needs more bytes than the limit (room).
+// largestImage returns the memory in bytes that is needed to decode the most demanding of the
+// images. The room argument is the memory available. If an image needs more than that, largestImage
+// returns an error.
 func largestImage(v *schemas.Values, to imagefile.Size, room int64) (limit int64, err error) {
 	for k := range v.Len() {
 		text, ok := "", v.Texts != nil

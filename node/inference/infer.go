@@ -18,7 +18,8 @@ import (
 // inferRequest is a prediction request over HTTP or gRPC.
 type inferRequest struct {
 	ID string `json:"id,omitempty"`
-	// Some clients repeat the model name and version from the URL path.
+	// ModelName and ModelVersion are optional, because the URL path already identifies the model.
+	// Some clients send them anyway.
 	ModelName    string            `json:"model_name,omitempty"`
 	ModelVersion string            `json:"model_version,omitempty"`
 	Inputs       []Tensor          `json:"inputs"`
@@ -28,26 +29,33 @@ type inferRequest struct {
 	// selects the federated model instead of the personal model).
 	Parameters any `json:"parameters,omitempty"`
 
-	packed []schemas.Values // binary data of the inputs; nil if there is none
+	// packed holds the decoded values of the inputs that were sent as binary data instead of JSON.
+	// It is nil if the request has no binary data.
+	packed []schemas.Values
 }
 
 // requestedOutput is an output that is listed in a request.
 type requestedOutput struct {
-	Name       string `json:"name"`
-	Parameters any    `json:"parameters,omitempty"` // binary_data selects binary output
+	Name string `json:"name"`
+	// Parameters is a JSON object. If its field binary_data is true, this output is sent as binary
+	// data instead of JSON.
+	Parameters any `json:"parameters,omitempty"`
 }
 
 // inferReply is the reply to a prediction request.
 type inferReply struct {
-	release      *release
-	id           string // copied from the request; may be empty
-	prediction   [16]byte
-	warnings     string        // may be empty
-	personal     bool          // whether the personal model was used
-	personalTime time.Duration // time spent in the personal model; excluded from reported latency
+	release    *release
+	id         string // copied from the request; may be empty
+	prediction [16]byte
+	warnings   string // warnings about the request, for the client; may be empty
+	personal   bool   // whether the personal model was used
+	// personalTime is the time spent applying the personal model. It is subtracted from the latency
+	// that the node reports to the coordinators.
+	personalTime time.Duration
 	rows         int
 	outputs      []output
-	done         func() // frees the reserved memory; call it after encoding the reply
+	// done frees the memory that was reserved for the request. Call it after encoding the reply.
+	done func()
 }
 
 // parameters passes the name and value of every parameter of the reply to the callback.
@@ -143,7 +151,8 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 }
 
 // predict computes a prediction for each row of a request, and caches the inputs for later
-// feedback. It retains only the strings of req. The caller must call done on the reply.
+// feedback. It keeps no references to the slices in req, so the caller may reuse them. The caller
+// must call the reply's done function to free the reserved memory.
 func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err error) {
 	if req.ModelName != "" && req.ModelName != m.model.Name {
 		return nil, newRequestError(failedModel,
@@ -176,7 +185,9 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	}
 	p.rows, p.count = rows, n
 	p.zoneless = rows != nil && hasZonelessTime(m.model.Schema, in, space)
-	// An error only affects later feedback, so it becomes a warning.
+	// Parse the inputs again for the columns that only the table has, such as the key. The
+	// prediction does not need those columns, and only later feedback does. An error therefore
+	// becomes a warning.
 	if err := s.readExtended(&p, m, all, in, &warnings, space); err != nil {
 		warnings.AddNote(err.Error() + "; feedback for this prediction will have no key and no " +
 			"customer id")
@@ -216,8 +227,11 @@ func (m *release) checkVersion(version string) error {
 // inputs holds a request's input tensors and their binary data.
 type inputs struct {
 	tensors []Tensor
-	packed  []schemas.Values // one for each tensor, or nil
-	format  *inputFormat     // nil means the schema's own format
+	// packed holds each tensor's decoded binary data. It is nil if the request has no binary data.
+	packed []schemas.Values
+	// format makes times and categories parse as they do in the node's table. If it is nil, the
+	// model's schema is used unchanged.
+	format *inputFormat
 }
 
 // values sets *into to the data of tensor i.
@@ -231,9 +245,10 @@ func (in *inputs) values(i int, into *schemas.Values) (err error) {
 	return err
 }
 
-// features converts inputs to the features x of n rows. The inputs are either one tensor per column
-// or a single tensor named "features". In the latter case, it returns no parsed rows. Both the
-// features and the rows are stored in the scratch buffers.
+// features converts a request's inputs to the model's feature matrix x, which has n rows. The
+// inputs are either one tensor per column, or a single tensor named "features" that is already
+// encoded. In the first case, features also returns the parsed rows. The results point into the
+// reusable buffers of the space argument.
 func (r *release) features(
 	in inputs, now time.Time, warnings *predictor.Warnings, space *scratch,
 ) (x []float32, rows []schemas.Row, n int, err error) {
@@ -261,15 +276,17 @@ func (r *release) features(
 	return space.x, rows, len(rows), nil
 }
 
-// rows converts per-column inputs to rows, which are stored in the scratch buffers. Values that are
-// not in the schema cause warnings, or an error if the model rejects unseen values.
+// rows parses a request that has one input tensor per column into rows. The rows point into the
+// reusable buffers of the space argument. A value that the schema does not list causes a warning,
+// or an error if the model is configured to reject unknown values.
 func (r *release) rows(
 	in inputs, warnings *predictor.Warnings, space *scratch,
 ) ([]schemas.Row, error) {
 	return readRows(r.model.Schema, in, r.predictor.UnseenHandler(warnings), space)
 }
 
-// readRows is like release.rows, but works with any schema.
+// readRows parses a request that has one input tensor per column into rows of the schema s. It
+// calls onUnseen for values that the schema does not list.
 func readRows(
 	s *schemas.Schema, in inputs, onUnseen schemas.Unseen, space *scratch,
 ) ([]schemas.Row, error) {

@@ -83,8 +83,8 @@ func (d *Deps) tableByName(name string) (*store.Store, error) {
 // rejected because they could decompress to more than MaxBody.
 var compressedMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
 
-// sourceOf returns the options for reading a body. The query parameters correspond to the flags of
-// choir data import.
+// sourceOf returns the import options for a batch of rows that was sent over HTTP. It reads them
+// from the URL's query parameters, which correspond to the flags of choir data import.
 func sourceOf(query string, body []byte) (src store.Source, err error) {
 	if slices.ContainsFunc(compressedMagics,
 		func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
@@ -108,11 +108,14 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 		}
 		*known[name] = values[0]
 	}
-	if len(o.Zone) == len(" 08:00") && o.Zone[0] == ' ' { // URL decoding turns + into a space
+	// A client that sends zone=+08:00 without escaping it gets " 08:00", because URL decoding turns
+	// + into a space. Restore the plus sign.
+	if len(o.Zone) == len(" 08:00") && o.Zone[0] == ' ' {
 		o.Zone = "+" + o.Zone[1:]
 	}
-	// JSON comes from an application rather than from the program that exports the table's files,
-	// so the table's format options do not apply.
+	// A table's stored format options, such as its date format, describe the files that are usually
+	// imported into it. A JSON body comes from a different program, so those options must not be
+	// applied to it.
 	start := bytes.TrimLeft(body, "\ufeff \t\r\n")
 	src.Unrelated = bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("["))
 	if o.AsIs = given.Has("as_is") && asIs != "false"; o.AsIs && asIs != "" && asIs != "true" {
@@ -125,7 +128,8 @@ func sourceOf(query string, body []byte) (src store.Source, err error) {
 	return src, nil
 }
 
-// addRows stores a batch of rows and updates the histories of the table's models to match.
+// addRows stores a batch of rows in a table. It also adds the rows to the customer histories that
+// recommenders keep in memory.
 func (s *Server) addRows(
 	ctx context.Context, table *store.Store, body []byte, src store.Source, token string,
 ) (store.Appended, error) {

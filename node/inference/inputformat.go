@@ -8,13 +8,17 @@ import (
 	"choir.example/internal/predict/scoring"
 )
 
-// A node must parse a request in the same way as an imported row. It therefore derives the hour of
-// a timestamp in the table's time zone, not the release's. If the table has no time zone, the hour
-// is used as written. Likewise, a table with grow: true merges spelling variants of a category, so
-// requests to a model trained on that table must merge them too.
+// A node must parse a prediction request in the same way as an imported row. Two settings of the
+// node's table therefore override those of the release:
+//
+//   - The hour of a timestamp is computed in the table's time zone. If the table has no time zone,
+//     the hour is used as written.
+//   - A table with grow: true treats different spellings of a category as the same value, so
+//     requests must do the same.
 
-// inputFormat adapts schemas so that they parse times and categories like a table. A nil
-// inputFormat leaves schemas unchanged.
+// inputFormat holds the settings with which a table parses times and categories, so that prediction
+// requests can be parsed in the same way. A nil inputFormat keeps the settings of the model's
+// schema.
 type inputFormat struct {
 	name            string
 	foldsCategories bool // whether categories are matched ignoring case and spaces
@@ -23,7 +27,8 @@ type inputFormat struct {
 	from, to *schemas.Schema
 }
 
-// apply returns a version of s that parses inputs like the table.
+// apply returns a version of the schema s that uses the table's time zone and its way of matching
+// categories.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	if z == nil || s.Zone() == z.name && !z.foldsCategories {
 		return s
@@ -38,10 +43,12 @@ func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	return z.to
 }
 
-// withTableFormat returns the inputs, set up to be parsed like rows of the release's table. They
-// are unchanged if the node has no such table.
+// withTableFormat prepares a request's inputs to be parsed in the same way as rows that are
+// imported into the model's table. It returns the inputs unchanged if the node has no such table.
 func (s *Server) withTableFormat(m *release, in inputs) inputs {
-	table, _ := s.deps.table(m.model.Schema) // any error is reported when feedback arrives
+	// A prediction must not fail because its table cannot be opened. The error is reported later,
+	// when feedback needs the table.
+	table, _ := s.deps.table(m.model.Schema)
 	if table == nil || table.Schema() == nil {
 		return in
 	}
@@ -55,8 +62,9 @@ func (s *Server) withTableFormat(m *release, in inputs) inputs {
 	return in
 }
 
-// withoutIgnored removes the inputs that the table ignores, unless they are columns of the release.
-// A client can therefore send a complete row of a data file as a request.
+// withoutIgnored removes the inputs whose names are in the ignore list of the table's schema,
+// unless the release has a column with that name. This lets a client send a complete row of a data
+// file as a request, including its unused columns.
 func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	ignored := func(t Tensor) bool {
 		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&

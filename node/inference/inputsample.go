@@ -11,11 +11,13 @@ import (
 
 // Asked is a sample of the input rows of a model's recent prediction requests.
 type Asked struct {
-	Requests int                // number of requests that the sample was drawn from
-	Rows     int                // total number of rows in those requests
-	Last     time.Time          // time of the newest request
-	Values   []float64          // sampled values at the requested positions, in row-major order
-	Odd      map[string]float64 // fraction of unknown or out-of-range values, by column
+	Requests int       // number of requests that the sample was drawn from
+	Rows     int       // total number of rows in those requests
+	Last     time.Time // time of the newest request
+	// Values holds the sampled rows one after another. Each row contains only the values at the
+	// positions that were passed to Server.Asked.
+	Values []float64
+	Odd    map[string]float64 // fraction of unknown or out-of-range values, by column
 }
 
 // Asked returns an evenly spaced sample of input rows from today's cached predictions for a served
@@ -38,7 +40,8 @@ func (s *Server) Asked(m *model.Model, places []int, minimum, limit int) Asked {
 	return a
 }
 
-// WasAsked reports whether a model has served a request with per-column inputs since the last call.
+// WasAsked reports whether the named model has served a prediction since the previous call of
+// WasAsked. Requests that use the single "features" tensor instead of columns are not counted.
 func (s *Server) WasAsked(name string) bool {
 	r := s.models()[name]
 	if r == nil {
@@ -51,9 +54,9 @@ func (s *Server) WasAsked(name string) bool {
 	return asked
 }
 
-// sample draws rows from the cached predictions of all releases that have the same model name and
-// schema as r. It takes only some rows from a large request, because they may all belong to one
-// customer.
+// sample draws input rows from the cached predictions of the release r. It includes the predictions
+// of the model's other releases if they have the same schema. From a request with many rows it
+// takes only a few, because all of that request's rows may belong to one customer.
 func (m *recentPredictions) sample(
 	r *release, now, since time.Time, places []int, limit int,
 ) (a Asked) {
@@ -107,11 +110,12 @@ func (m *recentPredictions) visit(from, to uint64, do func(*predictionEntry)) {
 	}
 }
 
-// unseenCounter counts the unknown input values that a model's releases replaced today and
-// yesterday.
+// unseenCounter counts the input values in prediction requests that had to be replaced because the
+// model's schema does not include them. It keeps counts for today and yesterday.
 type unseenCounter struct {
-	mu          sync.Mutex   // guards the fields below
-	hasRequests bool         // see WasAsked
+	mu sync.Mutex // guards the fields below
+	// hasRequests is true if a request was recorded since the last call of Server.WasAsked.
+	hasRequests bool
 	days        [2]unseenDay // indexed by day number modulo 2
 }
 
@@ -123,7 +127,8 @@ type unseenDay struct {
 
 func dayNumber(t time.Time) int64 { return max(t.Unix(), 0) / int64(maxRecentAge/time.Second) }
 
-// add records a request with the given number of rows, and its unknown values.
+// add records a prediction request: its number of rows, and the number of unknown values in each
+// column, which it reads from the warnings w.
 func (o *unseenCounter) add(at time.Time, rows int, w *predictor.Warnings) {
 	number := dayNumber(at)
 	o.mu.Lock()

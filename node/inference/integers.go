@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// preserveIntegers decodes the data of a request or of feedback a second time, without loss, if the
-// first decoding may have rounded large integers.
+// preserveIntegers restores large integers in a decoded prediction request or feedback.
+// encoding/json decodes numbers as float64, which can round a long id. If any value may have been
+// rounded, preserveIntegers decodes the affected data from body again, without loss.
 func preserveIntegers(body []byte, decoded any) (err error) {
 	var inputs []Tensor
 	outcome := new(any)
@@ -51,7 +52,8 @@ func preserveIntegers(body []byte, decoded any) (err error) {
 	return err
 }
 
-// preserveItemIntegers is like preserveIntegers for the item lists in a request's parameters.
+// preserveItemIntegers restores large item ids in a request's "exclude" and "candidates"
+// parameters, which JSON decoding may have rounded. See preserveIntegers.
 func preserveItemIntegers(body []byte, parameters any) (err error) {
 	for _, name := range []string{predictor.Exclude, predictor.Candidates} {
 		if !jsonvalue.MayBeRounded(parameter(parameters, name)) {
@@ -68,13 +70,15 @@ func preserveItemIntegers(body []byte, parameters any) (err error) {
 	return nil
 }
 
-// integers fills x with float64 values, converted from the integers at(0), at(1) and so on. If any
-// integer is too large for an exact float64, it returns all of them as JSON numbers instead.
+// integers converts a tensor of integers to float64 values, and stores them in x. The at function
+// returns integer i. If any integer is too large for a float64 to hold exactly, the result holds
+// all values as exact JSON numbers instead.
 func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	for i := range x {
 		x[i] = float64(at(i))
 	}
-	// Skip the exact conversion for a tensor with too many rows, which is rejected later.
+	// Return the float64 values if none was rounded. Also return them if the tensor has too many
+	// rows: the request will be rejected anyway, so an exact conversion would be wasted.
 	if !slices.ContainsFunc(x, jsonvalue.IsInexactInteger) || len(x) > maxRows {
 		return schemas.Values{Numbers: x}
 	}
@@ -85,7 +89,8 @@ func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	return schemas.Values{Mixed: mixed}
 }
 
-// integerContents calls integers on the contents of a gRPC tensor.
+// integerContents converts the integers of a gRPC tensor to input values, without rounding large
+// ones.
 func integerContents[T int64 | uint64](all []T) schemas.Values {
 	return integers(make([]float64, len(all)), func(i int) T { return all[i] })
 }

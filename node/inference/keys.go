@@ -7,9 +7,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// errNoKey is returned for rows without a key if Deps.NeedKeys is set. A file can be checked for
-// overlap with earlier files, but rows that arrive in small batches can be deduplicated only by
-// key.
+// errNoKey is returned if Deps.NeedKeys is set and a row has no key. The key is needed to detect
+// duplicates. An imported file can instead be compared with earlier files, but that does not work
+// for rows that arrive in small batches.
 var errNoKey = errors.New("the node's privacy policy requires a key for rows and feedback, " +
 	"because each duplicate of a row would spend privacy budget again")
 
@@ -25,8 +25,9 @@ func (d *Deps) checkKeyed(own *schemas.Schema) error {
 	return nil
 }
 
-// checkKeys returns an error if keys are required and a feedback row has none. Prediction ids
-// cannot serve as keys, because one event may have several predictions.
+// checkKeys returns an error if the server requires row keys and a row in the feedback has none.
+// The prediction id cannot replace the key for detecting duplicates, because a client may request
+// several predictions for the same event.
 func (d *Deps) checkKeys(own *schemas.Schema, outcomes []outcome) error {
 	if !d.NeedKeys {
 		return nil

@@ -16,12 +16,13 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// memoryLimiter limits the memory that requests in progress use in one processing stage. A request
-// waits until enough memory is free. A request that needs more than the whole limit runs by itself.
-// The zero value has no limit.
+// memoryLimiter limits the total memory that concurrent requests use for one purpose, such as
+// holding their bodies. A request waits until enough memory is free. If a request needs more than
+// the whole limit, it waits until no other request holds any of this memory. The zero value has no
+// limit.
 type memoryLimiter struct {
 	bytes         int64
-	maxPerRequest int64 // larger requests are rejected
+	maxPerRequest int64 // a request that needs more bytes than this is rejected
 	free          *semaphore.Weighted
 }
 
@@ -37,20 +38,23 @@ func newMemoryLimiters(bytes int64) (bodies, batches memoryLimiter) {
 	return half(), half()
 }
 
-// acquire waits until the memory is free and reserves it. The wait is bounded, because a request
-// that holds memory never blocks indefinitely: it either computes or reads with a timeout.
+// acquire waits until the given number of bytes is free, and reserves them. The wait needs no
+// timeout. A request that has reserved memory either computes or reads with a timeout, so it always
+// releases the memory eventually.
 func (r memoryLimiter) acquire(bytes int64) (done func()) {
 	if r.free == nil {
 		return func() {}
 	}
 	bytes = min(bytes, r.bytes)
-	_ = r.free.Acquire(context.Background(), bytes) // fails only if the context is cancelled
+	// Acquire fails only if its context is cancelled, which cannot happen here.
+	_ = r.free.Acquire(context.Background(), bytes)
 	return func() { r.free.Release(bytes) }
 }
 
 const (
-	// smallBody is the size below which a body is read without reserving memory, so that a slow
-	// client with a large body does not delay small requests.
+	// smallBody is the size in bytes below which a request body is read without reserving memory.
+	// Small requests therefore do not have to wait while a slow client with a large body has the
+	// memory reserved.
 	smallBody = 16 << 10
 	// bodyCopies estimates memory use as a multiple of the body size. It covers the buffer, which
 	// grows by doubling, and the strings and numbers decoded from it.
@@ -69,8 +73,8 @@ func expectedCost(r *http.Request) int64 {
 	return size * (bodyCopies + valueBytes/4)
 }
 
-// maxBodyBytes returns the maximum number of bytes to read from a request body. The value is large
-// enough to detect an oversized body.
+// maxBodyBytes returns the maximum number of bytes to read from a request body. A body that is cut
+// off at this length is already too large to be accepted, so a truncated body is never processed.
 func (r memoryLimiter) maxBodyBytes() int64 {
 	if r.free == nil {
 		return MaxBody + 1
@@ -81,8 +85,9 @@ func (r memoryLimiter) maxBodyBytes() int64 {
 // maxMessageBytes returns the maximum size of a gRPC request.
 func (r memoryLimiter) maxMessageBytes() int { return int(min(r.maxBodyBytes(), MaxBody)) }
 
-// checkBody rejects a body whose decoded values would need too much memory. The values in a batch
-// of table rows are not counted, because those rows are decoded one at a time.
+// checkBody returns an error if decoding a request body would need too much memory. The estimate
+// depends on the body's size and on its number of JSON values. For a request that adds rows to a
+// table, only the size matters, because those rows are decoded one at a time.
 func (r memoryLimiter) checkBody(body []byte, req *http.Request) error {
 	if r.free == nil {
 		return nil
@@ -116,15 +121,21 @@ func costOf(m *model.Model) batchCost {
 		}
 		widest = max(widest, values)
 	}
-	output := int64(48) // bytes per output: a logit, a probability and its text in the reply
+	// Each output of the network needs about this many bytes per row, for its logit, its
+	// probability and its text in the reply.
+	output := int64(48)
 	if m.Schema.LabelColumn().Kind == schemas.ID {
-		output = 4 // the reply contains only the top items
+		// A recommender has one output per item, but its reply lists only the best items. Each
+		// output therefore needs only the 4 bytes of its logit.
+		output = 4
 	}
-	copies := int64(2) // copies of each row: one parsed and one cached
+	// Each row is in memory twice: once as parsed from the request, and once in the prediction
+	// cache.
+	copies := int64(2)
 	if vectors.NeedsEncoder(m.Schema) {
 		copies++
 	}
-	const reply = 512 // bytes for a row's other outputs
+	const reply = 512 // estimated bytes per row for the rest of the reply
 	return batchCost{workspace: 16 * int64(max(widest, min(64*widest, 1<<18))),
 		row: 4*int64(m.Network.Inputs()) + 8*copies*int64(m.Schema.Values()) + reply +
 			output*int64(m.Network.Outputs())}

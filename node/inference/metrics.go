@@ -9,9 +9,10 @@ import (
 // Metrics holds the Prometheus metrics of a prediction server.
 type Metrics struct {
 	predictions *prometheus.CounterVec // predicted rows, by model
-	alerts      *prometheus.CounterVec // rows that reached the alert threshold, by model
-	failures    *prometheus.CounterVec // failed requests, by reason
-	latency     prometheus.Histogram   // time spent in the handler per request
+	// rows whose predicted probability reached the job's alert threshold, by model
+	alerts   *prometheus.CounterVec
+	failures *prometheus.CounterVec // failed requests, by reason
+	latency  prometheus.Histogram   // time spent in the handler per request
 }
 
 // NewMetrics creates the metrics and registers them. All counters start at zero.

@@ -15,15 +15,19 @@ const maxBasket = 1024
 // outcome is the feedback for one row of a prediction.
 type outcome struct {
 	store.Outcome
-	row    int   // index into the prediction's available rows
-	labels []any // labels as sent, one for each element of Rows
+	row int // row is the index of this outcome's input row in prediction.rows.
+	// labels holds the label values as the client sent them, one for each element of Outcome.Rows.
+	labels []any
 }
 
-// outcomes attaches the feedback's labels to a prediction's rows, which must be in the table's
-// schema. Only rows that have an outcome can make the schema grow.
+// outcomes combines the feedback's labels with a prediction's input rows, which must already be
+// converted to the table's schema. It skips rows whose outcome is not known yet, so their values
+// are not added to the table's schema.
 func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome, error) {
 	own := sent.growth.Schema()
-	first, number := 0, max(f.Row, 1) // index and 1-based number of the first row with an outcome
+	// The feedback may apply to just one of the prediction's rows. first is the index in rows at
+	// which it starts, and number is that row's position in the original request, counted from 1.
+	first, number := 0, max(f.Row, 1)
 	switch alone := sent.p.resent && len(rows) == 1; {
 	case f.Row < 0 || f.Row > maxRows || f.Row > len(rows) && !alone:
 		return nil, fmt.Errorf("row is %d; expected 1 to %d, the number of rows in the prediction",
@@ -77,8 +81,8 @@ func (f *Feedback) byRow(n int, baskets bool) ([]any, error) {
 	return values, nil
 }
 
-// label builds the outcome's rows from v, which is a single label or, for a recommender, a list of
-// items.
+// label creates the training rows for one outcome by adding the label v to the input row. For a
+// recommender, v may be a list of items, and each item produces one row.
 func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any) error {
 	items, several := v.([]any)
 	switch {

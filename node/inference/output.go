@@ -18,7 +18,7 @@ import (
 // output is an output tensor in a reply.
 type output struct {
 	task.Tensor
-	packed bool // whether to send it as binary data
+	packed bool // whether the output is sent as binary data instead of JSON
 }
 
 // shape returns the shape of an output with n rows. n is -1 for a variable number of rows.
@@ -77,8 +77,8 @@ func listOutputNames(known []task.Tensor) string {
 	return strings.Join(names, ", ") + " and " + predictor.Reasons
 }
 
-// outputs runs a prediction and returns the chosen outputs. Reasons are computed only if the
-// request lists them explicitly.
+// outputs runs a prediction and returns the chosen outputs. The "reasons" output, which explains
+// each prediction, is computed only if the request lists it explicitly.
 func (m *release) outputs(
 	q predictor.Request, chosen []outputChoice, warnings *predictor.Warnings, space *scratch,
 ) ([]output, error) {
@@ -100,7 +100,8 @@ func (m *release) outputs(
 	return out, nil
 }
 
-// countAlerts adds the rows that are flagged as alerts to the alert metric.
+// countAlerts counts the rows whose predicted probability reached the job's alert threshold, and
+// adds that number to the release's Prometheus counter.
 func (m *release) countAlerts(answer []task.Tensor) {
 	n := 0
 	for _, t := range answer {

@@ -9,18 +9,20 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// The "answer" parameter of a reply states whether the federated ("shared") or the personal model
-// made the prediction. In a request, it can select the federated model. It is a string because
-// clients read all reply parameters as strings.
+// A reply has a parameter named "answer", which states which model made the prediction: "shared"
+// for the federated model, or "personal". A request can set the same parameter to "shared" to
+// bypass the personal model. The value is a string rather than a boolean, because clients read all
+// reply parameters as strings.
 const (
 	answerParameter = "answer"
 	sharedAnswer    = "shared"
 	personalAnswer  = "personal"
 )
 
-// personalAdjuster returns the function that applies the personal model to a request's outputs, or
-// nil if the federated model is to be used. The rows argument is nil if the request has the
-// "features" tensor instead of columns; a personal model cannot use that tensor.
+// personalAdjuster returns a function that converts the federated model's outputs into those of the
+// personal model. It returns nil if the request should use the federated model. That includes
+// requests with the single "features" tensor, for which the rows argument is nil, because a
+// personal model needs the individual columns.
 func (s *Server) personalAdjuster(
 	reply *inferReply, req *inferRequest, rows []schemas.Row,
 ) (func(outputs []float32), error) {
@@ -54,8 +56,9 @@ func (a *inferReply) source() string {
 	return sharedAnswer
 }
 
-// hasOtherReasons reports whether the reply combines a prediction from the personal model with
-// reasons from the federated model.
+// hasOtherReasons reports whether the reply's prediction and its explanation come from different
+// models. The "reasons" output always explains the federated model, even if the personal model made
+// the prediction.
 func (a *inferReply) hasOtherReasons() bool {
 	return a.personal &&
 		slices.ContainsFunc(a.outputs, func(o output) bool { return o.Name == predictor.Reasons })

@@ -14,27 +14,31 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A table with grow: true accepts values that are not yet in any schema. Such values cannot be
-// encoded in a row, so a cached prediction keeps them in their original form. The table's schema
-// grows only when feedback arrives, and sending feedback requires the bearer token.
+// A table with grow: true accepts values that its schema does not list yet, such as a new category.
+// A parsed row cannot represent such a value, so the prediction cache keeps the original value next
+// to the row. The value is added to the table's schema only when feedback for the prediction
+// arrives. Feedback requires the bearer token, so a client without the token cannot change the
+// schema.
 
-// rawInput is the original value of an input that was replaced when its row was encoded.
+// rawInput is an input value as the client sent it. It is kept if the parsed row cannot represent
+// the value, as with an unknown category.
 type rawInput struct {
 	Row    int    `json:"r"`
 	Column string `json:"c"`
 	Value  any    `json:"v"` // decoded JSON value
 }
 
-// maxRawInputBytes is the maximum length of a text that is kept. No vocabulary contains longer
-// entries.
+// maxRawInputBytes is the maximum length of an unknown text value that the prediction cache keeps
+// for feedback. A longer value could never be added to a table's vocabulary.
 const maxRawInputBytes = 256
 
-// replacedValues returns the input values that were lost when rows were encoded with a schema:
-// unknown categories and ids, and out-of-range numbers. The columns argument holds the original
-// values.
+// replacedValues returns the input values that were lost when a request was parsed into rows:
+// unknown categories, unknown ids and out-of-range numbers. The columns argument holds the values
+// as the client sent them.
 //
-// The warnings argument reports whether encoding produced any warnings. If it did not, only columns
-// with Column.Open set are searched, because they alone replace values without a warning.
+// The warnings argument is true if parsing produced any warnings. If it is false, only open
+// categories (Column.Open) are searched, because no other column replaces a value without a
+// warning.
 func replacedValues(
 	s *schemas.Schema, in inputs, columns []schemas.Values, rows []schemas.Row, warnings bool,
 ) (sent []rawInput) {
@@ -60,8 +64,9 @@ func replacedValues(
 	return sent
 }
 
-// mayBeReplaced reports whether x, the first encoded value of a column in a row, may be a
-// replacement for the original input.
+// mayBeReplaced reports whether parsing may have replaced an input value, given the parsed value x.
+// An out-of-range number is clamped to the column's minimum or maximum, and an unknown category or
+// id becomes NaN. For a sequence, x is only the first element, so the result is always true.
 func mayBeReplaced(c *schemas.Column, x float64) bool {
 	switch c.Kind {
 	case schemas.Numeric:
@@ -72,8 +77,8 @@ func mayBeReplaced(c *schemas.Column, x float64) bool {
 	return c.Kind == schemas.Sequence
 }
 
-// valueAt returns the input's value in row n. It returns nil if the value is missing or if no table
-// could store it.
+// valueAt returns the value that the client sent for row n of one input. It returns nil if the
+// value is missing or could never be stored in a table, such as invalid UTF-8.
 func valueAt(v *schemas.Values, n int, list bool) (value any) {
 	switch {
 	case v.Mixed != nil:
@@ -94,8 +99,9 @@ func valueAt(v *schemas.Values, n int, list bool) (value any) {
 	return text
 }
 
-// packRawInputs encodes raw inputs as float64 values, so that the prediction cache can store them
-// next to the rows.
+// packRawInputs encodes original input values as JSON, and packs the bytes into float64 values. The
+// prediction cache stores only float64 values, so this lets it keep the originals next to the
+// parsed rows.
 func packRawInputs(sent []rawInput) (packed schemas.Row) {
 	if sent == nil {
 		return nil
@@ -104,7 +110,8 @@ func packRawInputs(sent []rawInput) (packed schemas.Row) {
 	if err != nil { // cannot happen for values decoded from a request
 		return nil
 	}
-	b = append(b, "       "...) // pad the last float64 to 8 bytes
+	// Append spaces, so that the last bytes of the JSON text fill a whole float64.
+	b = append(b, "       "...)
 	for ; len(b) >= 8; b = b[8:] {
 		packed = append(packed, math.Float64frombits(binary.LittleEndian.Uint64(b)))
 	}
@@ -125,9 +132,9 @@ func unpackRawInputs(packed schemas.Row) (sent []rawInput, err error) {
 	return sent, d.Decode(&sent)
 }
 
-// inputRestorer restores a prediction's original input values for a table with grow: true. Values
-// can be lost at two points: when the rows are encoded for the release, and when they are converted
-// to the table's schema.
+// inputRestorer puts the values that a client originally sent back into a prediction's rows, before
+// feedback stores the rows in a table with grow: true. A value can be lost at two points: when the
+// request is parsed with the release's schema, and when the row is converted to the table's schema.
 type inputRestorer struct {
 	growth *growth.Growth
 	p      *prediction
@@ -146,8 +153,8 @@ func newInputRestorer(g *growth.Growth, p *prediction) (*inputRestorer, error) {
 	return a, nil
 }
 
-// restore writes the original values of row n into row. It skips columns that the table does not
-// have.
+// restore writes the values that the client originally sent for the prediction's row n into the row
+// argument, which is in the table's schema. It skips columns that the table does not have.
 func (a *inputRestorer) restore(n int, row schemas.Row) error {
 	own := a.growth.Schema()
 	if !own.Grow {
@@ -164,8 +171,9 @@ func (a *inputRestorer) restore(n int, row schemas.Row) error {
 	return nil
 }
 
-// onlyInRelease returns the values of row n that are in the release's schema but not yet in the
-// table's.
+// onlyInRelease returns the values of row n that may have been lost in the conversion to the
+// table's schema. An example is a category that the release's schema lists but the table's does not
+// list yet.
 func (a *inputRestorer) onlyInRelease(n int, row schemas.Row) (lost []rawInput) {
 	release, own := a.p.model.Schema, a.growth.Schema()
 	end := 0

@@ -29,7 +29,8 @@ func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
 	return true
 }
 
-// Unskip undoes Skip.
+// Unskip undoes Skip for the named model, so that the version that was marked as unusable can be
+// downloaded again.
 func (s *Server) Unskip(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,55 +15,76 @@ import (
 const (
 	maxRecentRows = 100_000
 	maxRecentAge  = 24 * time.Hour
-	// maxRecentImageBytes is the default memory limit of the cache while it contains images or
-	// stored texts.
+	// maxRecentImageBytes is the default memory limit of the prediction cache. It applies only
+	// while the cache contains images or full texts.
 	maxRecentImageBytes = 128 << 20
-	maxRecentRawBytes   = 32 << 20 // memory limit for raw inputs; see rawinputs.go
+	// maxRecentRawBytes limits the memory for original input values that parsed rows cannot
+	// represent, such as unknown categories. See rawinputs.go.
+	maxRecentRawBytes = 32 << 20
 )
 
 // prediction holds the inputs of one cached prediction request.
 type prediction struct {
-	id     [16]byte
-	model  *model.Model  // the release's model, without parameters (release.outline)
-	rows   []schemas.Row // nil if the request used the "features" tensor instead of columns
-	count  int           // number of rows
-	at     time.Time
-	resent bool // true if it was not cached, so the feedback supplied its rows
-	// undated records which rows had no time. It is set only if the resent field is true.
+	id [16]byte
+	// model is the model that made the prediction, without its parameters; see release.outline.
+	model *model.Model
+	rows  []schemas.Row // nil if the request used the "features" tensor instead of columns
+	count int           // number of rows
+	at    time.Time
+	// resent is true if the client sent the inputs again with its feedback, because they were not
+	// in the cache.
+	resent bool
+	// undated records, for each row, whether its time column was empty. It is set only if the
+	// client sent the inputs again with its feedback.
 	undated []bool
-	// zoneless is true if the time in some row had no time zone.
+	// zoneless is true if the request gave the time of at least one row without a time zone.
 	zoneless bool
 
-	extended     *schemas.Schema // nil unless readExtended parsed the inputs again
+	// extended is the schema of extendedRows, which are the inputs parsed again with the columns
+	// and values that only the table has. It is nil if that was not necessary; see readExtended.
+	extended     *schemas.Schema
 	extendedRows []schemas.Row
-	rawInputs    schemas.Row // see packRawInputs
+	// rawInputs holds the original input values that the parsed rows cannot represent, as encoded
+	// by packRawInputs.
+	rawInputs schemas.Row
 }
 
-// recentPredictions is an in-memory cache of the latest predictions, which is lost on restart. Its
-// entries contain no pointers, so the garbage collector, which runs often under load, does not need
-// to scan them.
+// recentPredictions caches the inputs of the latest predictions, so that feedback can refer to them
+// by id. The cache is in memory and is lost on restart. The cached records contain no pointers. The
+// garbage collector, which runs often under load, therefore does not need to scan them.
 type recentPredictions struct {
-	maxBytes int64        // memory limit; 0 means no limit
-	erasing  sync.RWMutex // feedback holds a read lock from its cache lookup until its rows are stored
+	maxBytes int64 // memory limit; 0 means no limit
+	// erasing prevents feedback from storing rows that are being erased. Feedback holds a read lock
+	// from its cache lookup until its rows are stored, and an erasure takes the write lock.
+	erasing sync.RWMutex
 
-	mu            sync.Mutex // guards the fields below
-	byID          map[[16]byte]uint64
-	ring          []predictionEntry // prediction n is at index n % len(ring)
-	first         uint64            // sequence number of the oldest prediction
-	next          uint64            // sequence number of the next prediction
-	rows          int
-	rawValues     int64      // total number of float64s used by packed raw inputs
-	models        []modelRef // unused elements have a nil model
-	blocks        []*block   // storage for row values, oldest first
-	capacity      int64      // capacity of all blocks, in values
-	droppedBlocks uint32     // number of blocks dropped so far
-	spare         *block     // the last dropped block, for reuse; may be nil
+	mu   sync.Mutex // guards the fields below
+	byID map[[16]byte]uint64
+	// ring is a ring buffer. The prediction with sequence number n is at index n % len(ring).
+	ring  []predictionEntry
+	first uint64 // sequence number of the oldest prediction
+	next  uint64 // sequence number of the next prediction
+	rows  int
+	// rawValues is the total size, in float64 values, of the rawInputs of all cached predictions.
+	rawValues int64
+	// models lists the models that cached predictions refer to. An element with a nil model is free
+	// for reuse.
+	models   []modelRef
+	blocks   []*block // storage for row values, oldest first
+	capacity int64    // total number of float64 values that the blocks can hold
+	// droppedBlocks is the number of blocks removed from the front of blocks so far. Subtracting it
+	// from a block's number gives the block's index.
+	droppedBlocks uint32
+	spare         *block // the last dropped block, for reuse; may be nil
 }
 
 // modelRef holds a model and the number of cached predictions that refer to it.
 type modelRef struct {
-	model    *model.Model
-	extended *schemas.Schema // if set, each prediction's extended rows are stored after its rows
+	model *model.Model
+	// extended is set if the predictions' inputs were parsed a second time, with the columns and
+	// values that only the table has. It is the schema of those second rows, which the cache stores
+	// directly after each prediction's ordinary rows.
+	extended *schemas.Schema
 	refs     int
 }
 
@@ -71,18 +92,24 @@ type modelRef struct {
 type predictionEntry struct {
 	id    [16]byte
 	at    int64  // Unix time in nanoseconds
-	model uint32 // index in models
+	model uint32 // index of the prediction's model in recentPredictions.models
 	count int32  // number of rows
-	// block and offset locate the prediction's values, which are in row-major order. Block numbers
-	// include blocks that have already been dropped.
-	block     uint32
-	offset    uint32
-	width     int32 // values per row; 0 if the inputs were not cached
-	rawValues int32 // number of raw input values stored after the rows
+	// block and offset locate the prediction's row values in the cache's storage. Blocks are
+	// numbered from the first one ever created, so the index in recentPredictions.blocks is block
+	// minus droppedBlocks.
+	block  uint32
+	offset uint32
+	width  int32 // values per row; 0 if the inputs were not cached
+	// rawValues is the length of the prediction's rawInputs, which are stored directly after its
+	// rows.
+	rawValues int32
 
-	zoneless bool   // see prediction.zoneless
-	erased   bool   // true if the inputs have been overwritten
-	orphans  uint16 // rows without an owner, erased along with an owner's rows; see search
+	zoneless bool // true if the request gave a time without a time zone
+	erased   bool // true if the inputs were overwritten because a customer was erased
+	// orphans is set when the prediction is erased because it contains a customer's row. It is the
+	// number of the prediction's rows that had no owner. The search method explains why they are
+	// still counted.
+	orphans uint16
 }
 
 // block is a chunk of storage for row values. It is dropped when its last prediction is evicted.
@@ -97,8 +124,8 @@ func newRecentPredictions() *recentPredictions {
 	return &recentPredictions{byID: map[[16]byte]uint64{}, ring: make([]predictionEntry, 64)}
 }
 
-// add caches a prediction and evicts old ones. It copies p's data, and retains only the pointers to
-// its model and extended schema.
+// add caches a prediction, and evicts the oldest ones if the cache exceeds its limits. It copies
+// p's rows, so the caller may reuse them. It retains only p's pointers to the model and the schema.
 func (m *recentPredictions) add(p *prediction) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -197,10 +224,12 @@ func (m *recentPredictions) evict(now time.Time) {
 	}
 }
 
-// withinLimit reports whether the cache is within its memory limits. A single prediction is always
-// allowed.
+// withinLimit reports whether the cache is within its memory limits. It returns true if the cache
+// holds only one prediction, however large that is.
 func (m *recentPredictions) withinLimit() bool {
-	const entry = 160 // bytes per prediction in ring and byID, which both grow by doubling
+	// entry is the estimated number of bytes per prediction in m.ring and m.byID. It includes spare
+	// capacity, because both grow by doubling.
+	const entry = 160
 	n, room := int64(m.next-m.first), m.maxBytes
 	if room == 0 && slices.ContainsFunc(m.models, modelRef.hasWideRows) {
 		room = maxRecentImageBytes
@@ -209,7 +238,8 @@ func (m *recentPredictions) withinLimit() bool {
 		(room == 0 || n*entry+8*(m.capacity-blockValues) <= room)
 }
 
-// hasWideRows reports whether the model's rows contain an image or a stored text.
+// hasWideRows reports whether the model's cached rows are large because they contain an image or a
+// full text.
 func (k modelRef) hasWideRows() bool {
 	if k.model == nil || k.model.Schema == nil {
 		return false
@@ -235,7 +265,8 @@ func (m *recentPredictions) drop(r *predictionEntry) {
 		return
 	}
 	m.blocks[r.block-m.droppedBlocks].refs--
-	// keep the last block, which is still being filled
+	// Free the oldest storage blocks that no prediction uses any more. Always keep the newest
+	// block, because new predictions are still being added to it.
 	for len(m.blocks) > 1 && m.blocks[0].refs == 0 {
 		m.capacity -= int64(cap(m.blocks[0].values))
 		m.spare, m.blocks, m.droppedBlocks = m.blocks[0], m.blocks[1:], m.droppedBlocks+1
@@ -257,7 +288,8 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	if r.width == 0 {
 		return p
 	}
-	values := schemas.Row(slices.Clone(m.values(&r))) // copy, because the block may be reused
+	// Copy the values, because the cache may reuse their storage once the lock is released.
+	values := schemas.Row(slices.Clone(m.values(&r)))
 	p.rawInputs = slices.Clone(m.rawInputsOf(&r))
 	own := p.count * int(r.width)
 	p.rows = slices.Collect(slices.Chunk(values[:own], int(r.width)))
@@ -276,8 +308,8 @@ func (m *recentPredictions) values(r *predictionEntry) []float64 {
 	return m.blocks[r.block-m.droppedBlocks].values[r.offset:][:n]
 }
 
-// rawInputsOf returns the packed raw inputs that are stored after a prediction's rows. The caller
-// must hold m.mu.
+// rawInputsOf returns a cached prediction's original input values, as encoded by packRawInputs.
+// They are stored directly after its rows. The caller must hold m.mu.
 func (m *recentPredictions) rawInputsOf(r *predictionEntry) []float64 {
 	return m.blocks[r.block-m.droppedBlocks].values[int(r.offset)+len(m.values(r)):][:r.rawValues]
 }

@@ -29,7 +29,9 @@ func (s *Server) warnUnusedReplies() {
 	}
 }
 
-// add appends a "reply" output to a prediction that contains labels.
+// add appends an output named "reply" to a prediction. For each row, that output holds the text
+// that the node owner has configured for the predicted label. If the prediction has no labels as
+// text, it is returned unchanged.
 func (r Replies) add(answer []task.Tensor) []task.Tensor {
 	if len(r) == 0 {
 		return answer

@@ -88,7 +88,8 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 	}
 }
 
-// extensions lists the protocol extensions that the server supports, using Triton's names.
+// extensions lists the Open Inference Protocol extensions that the server supports, under the names
+// that NVIDIA's Triton Inference Server uses.
 var extensions = []string{"binary_tensor_data"}
 
 func serverMetadata(w http.ResponseWriter, _ *http.Request) {
@@ -142,14 +143,15 @@ func modelReady(w http.ResponseWriter, _ *http.Request, m *release) {
 	Reply(w, http.StatusOK, map[string]any{"name": m.model.Name, "ready": true})
 }
 
-// list handles GET /v2/models, as in KServe.
+// list handles GET /v2/models. It returns the names of the served models in the same format as the
+// KServe model server.
 func (s *Server) list(w http.ResponseWriter, _ *http.Request) {
 	names := slices.AppendSeq([]string{}, maps.Keys(s.models()))
 	slices.Sort(names)
 	Reply(w, http.StatusOK, map[string][]string{"models": names})
 }
 
-// indexEntry is a model in the repository index.
+// indexEntry describes one served model in the response to POST /v2/repository/index.
 type indexEntry struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
@@ -157,11 +159,12 @@ type indexEntry struct {
 	Reason  string `json:"reason"`
 }
 
-// modelIsReady is Triton's name for the state of a served model.
+// modelIsReady is the state that the server reports for a served model. NVIDIA's Triton Inference
+// Server uses the same value.
 const modelIsReady = "READY"
 
-// index handles POST /v2/repository/index. It ignores the request's filter for ready models,
-// because all models are ready.
+// index handles POST /v2/repository/index, which lists the served models. A request can ask for
+// only the models that are ready. That option is ignored, because every listed model is ready.
 func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
 	out := []indexEntry{}
 	for _, m := range s.InUse() {
@@ -171,21 +174,23 @@ func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
 	Reply(w, http.StatusOK, out)
 }
 
-// platform is the value of the protocol's platform field for choir models.
+// platform is the value of the "platform" field in a model's Open Inference Protocol metadata.
 const platform = "choir_mlp"
 
-// datatypes maps each kind of column to a datatype of the protocol. A sequence is a string of ids
-// separated by spaces.
+// datatypes maps each kind of column to an Open Inference Protocol datatype. A sequence column has
+// the datatype BYTES, because it is sent as one string of ids separated by spaces.
 var datatypes = map[schemas.Kind]string{
 	schemas.Numeric: "FP64", schemas.Category: "BYTES", schemas.Boolean: "BOOL",
 	schemas.ID: "INT64", schemas.Text: "BYTES", schemas.Sequence: "BYTES", schemas.Time: "FP64",
 	schemas.Key: "BYTES", schemas.Image: "BYTES",
 }
 
-// inputs describes the model's inputs, one for each column. A request with all of them is valid. If
-// the model uses components of a time, such as the hour, the time input is declared as a string
-// like 2026-03-04T20:15:00+01:00, because Unix seconds have no time zone. Unix seconds are still
-// accepted.
+// inputs describes the model's inputs for its metadata, with one input for each column except the
+// label. A client may send all of the listed inputs in one request.
+//
+// A time input is normally declared as a number of Unix seconds. If the model uses components of
+// the time, such as the hour, it needs the time zone too. The input is then declared as a string
+// like 2026-03-04T20:15:00+01:00, although Unix seconds are still accepted.
 func (m *release) inputs() (inputs []Tensor) {
 	columns := m.model.Schema.Columns
 	parts := slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
@@ -194,7 +199,9 @@ func (m *release) inputs() (inputs []Tensor) {
 			continue
 		}
 		in := Tensor{Name: c.Name, Datatype: datatypes[c.Kind], Shape: []int{-1}}
-		if parts && c.Kind == schemas.Time || c.Hashed || len(c.Categories) > 0 { // ids may be strings
+		// Declare the input as a string if it is a time that needs a time zone, or if its values,
+		// such as ids, may be strings.
+		if parts && c.Kind == schemas.Time || c.Hashed || len(c.Categories) > 0 {
 			in.Datatype = "BYTES"
 		}
 		inputs = append(inputs, in)
@@ -219,7 +226,7 @@ func (s *Server) properties(m *release) map[string]string {
 			required = append(required, c.Name)
 		}
 	}
-	names, _ := json.Marshal(required) // strings always encode
+	names, _ := json.Marshal(required) // marshalling a slice of strings cannot fail
 	p := map[string]string{"digest": m.digest, "variant": m.model.Variant, "required": string(names)}
 	if labels := m.labels(); labels != nil {
 		names, _ = json.Marshal(labels)
@@ -285,7 +292,7 @@ func respond(w http.ResponseWriter, code int, body []byte) {
 	h := w.Header()
 	h["Content-Type"], h["X-Content-Type-Options"] = jsonType, noSniff
 	w.WriteHeader(code)
-	_, _ = w.Write(body) // the client may have disconnected
+	_, _ = w.Write(body) // A write error means that the client has disconnected, so it is ignored.
 }
 
 // respondBinary sends a body that consists of JSON followed by binary data. The last argument is

@@ -16,9 +16,10 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// This file implements batch prediction. The rows of a file are not live traffic, so they get no
-// prediction id and are excluded from drift, canary, alert and latency statistics. The server
-// scores one batch at a time and, as with training, gives priority to online predictions.
+// This file implements batch prediction, in which a client scores the rows of a file. Those rows
+// are not live traffic, so they get no prediction id and are excluded from drift, canary, alert and
+// latency statistics. The server scores one batch at a time, and pauses the batch regularly to give
+// priority to online predictions.
 
 // describeScoring handles GET /v2/models/NAME/scores.
 func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *release) {
@@ -38,9 +39,10 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	Reply(w, http.StatusOK, about)
 }
 
-// personalModel returns a release's personal model, if it has one, and an id for it. The id is a
-// hash of the model's outputs for a few fixed rows, so it is stable across restarts and changes
-// when the model is retrained.
+// personalModel returns a function that applies a release's personal model, and an id for that
+// model. The function is nil if there is no personal model. The id is a hash of the model's outputs
+// for a few fixed rows. It therefore stays the same after a restart, but changes when the model is
+// retrained.
 func (s *Server) personalModel(m *release) (adjust func([]schemas.Row, []float32), id string) {
 	if s.deps.Personal == nil {
 		return nil, ""
@@ -54,7 +56,7 @@ func (s *Server) personalModel(m *release) (adjust func([]schemas.Row, []float32
 	}
 	outputs := make([]float32, len(rows)*m.model.Network.Outputs())
 	adjust(rows, outputs)
-	// cannot fail for fixed-size values
+	// binary.Append cannot fail for a slice of float32 values.
 	b, _ := binary.Append([]byte(m.digest), binary.LittleEndian, outputs)
 	return adjust, fmt.Sprintf("%x", sha256.Sum256(b))
 }
@@ -72,17 +74,21 @@ func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
 	default:
 		h := w.Header()
 		h["Content-Type"], h["X-Content-Type-Options"] = binaryType, noSniff
-		_, _ = w.Write(answers.Encode()) // the client may have disconnected
+		// A write error means that the client has disconnected, so it is ignored.
+		_, _ = w.Write(answers.Encode())
 	}
 }
 
-// scoreExclusive scores one batch at a time. It acquires the lock before reading the body, so that
-// a waiting batch does not hold memory that online predictions need.
+// scoreExclusive computes the predictions for a batch of rows, and allows only one batch to run at
+// a time. It waits for its turn before it reads the request body. A waiting batch therefore
+// occupies no memory that online predictions need.
 func (s *Server) scoreExclusive(
 	w http.ResponseWriter, r *http.Request, m *release,
 ) (answers scoring.Predictions, err error) {
 	s.scoring.Lock()
-	defer s.scoring.Unlock() // deferred because net/http recovers from panics
+	// Unlock with defer. If the handler panics, net/http keeps the server running, and later
+	// batches must still be able to get the lock.
+	defer s.scoring.Unlock()
 	err = s.readBody(w, r, func(body []byte) (err error) {
 		answers, err = s.scoreBatch(m, body)
 		return err

@@ -49,15 +49,20 @@ type Server struct {
 	images          imageLimiter
 	bodies, batches memoryLimiter
 	stats           servingStats
-	scoring         sync.Mutex                          // held during batch prediction
-	current         atomic.Pointer[map[string]*release] // by model name; copied on write
-	inFlight        atomic.Int64                        // number of predictions in progress
-	recommenders    atomic.Int64                        // number of models that share Deps.HistoryRows
+	// held during batch prediction, so that only one batch runs at a time
+	scoring sync.Mutex
+	// current maps each model name to its served release. Writers replace the whole map with a
+	// modified copy, so readers need no lock.
+	current  atomic.Pointer[map[string]*release]
+	inFlight atomic.Int64 // number of predictions in progress
+	// recommenders is the number of served recommender models. The row limit Deps.HistoryRows is
+	// divided among them.
+	recommenders atomic.Int64
 
-	mu      sync.Mutex // guards skipped and writes to current
+	mu      sync.Mutex // mu guards the skipped field, and serialises updates of the current field.
 	skipped map[string]uint64
 
-	recalled   sync.Map // model name to last recalled version
+	recalled   sync.Map // maps a model name to the version that was last recalled
 	tableLocks sync.Map // table name to *tableLock
 }
 
@@ -66,23 +71,35 @@ type release struct {
 	model *model.Model
 	// outline is the model without its parameters. Cached predictions refer to it, so that they do
 	// not keep the parameters of an old release in memory.
-	outline     *model.Model
-	version     uint64
-	digest      string
-	idPrefix    [audit.MarkSize]byte // prefix of the release's prediction ids
-	predictor   *predictor.Release
-	cost        batchCost
-	replies     Replies
-	encode      func(*schemas.Schema, []schemas.Row) (int, error) // Deps.Encode
+	outline *model.Model
+	version uint64
+	digest  string
+	// idPrefix is a short hash of the model name and version. Every prediction id of this release
+	// starts with it.
+	idPrefix  [audit.MarkSize]byte
+	predictor *predictor.Release
+	cost      batchCost
+	replies   Replies
+	// encode replaces the texts in rows with vectors. It is a copy of Deps.Encode, and may be nil.
+	encode      func(*schemas.Schema, []schemas.Row) (int, error)
 	histories   *histories
-	outputSpecs []task.Tensor      // output tensors without data
-	alerts      prometheus.Counter // rows that reached the alert threshold
-	unseen      *unseenCounter     // shared by the model's releases with the same schema
-	extended    extendedSchema     // used to store feedback
+	outputSpecs []task.Tensor // names, types and widths of the model's outputs, without data
+	// counts the rows whose predicted probability reached the job's alert threshold
+	alerts prometheus.Counter
+	// unseen counts the unknown input values in requests. A new release of the model takes over the
+	// counter if it has the same schema.
+	unseen *unseenCounter
+	// extended caches the release's schema combined with its table's schema. Feedback needs it to
+	// store complete rows.
+	extended extendedSchema
 
-	toStore, extendedToStore conversionCache // used to store feedback
+	// toStore and extendedToStore convert a prediction's rows to the table's schema when feedback
+	// is stored. They convert from the release's schema and from the extended schema, respectively.
+	toStore, extendedToStore conversionCache
 
-	format atomic.Pointer[inputFormat] // the table's input format as of the last request
+	// format caches how the model's table parses times and categories. Each request checks that it
+	// is still up to date.
+	format atomic.Pointer[inputFormat]
 }
 
 // ModelInUse describes a release that the server is serving.
@@ -105,7 +122,9 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s.bodies, s.batches = newMemoryLimiters(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})
 	if cfg.HTTP == "" {
-		s.token = "in-process" // not a secret, because only Handler can reach this server
+		// No port is open, so requests can arrive only through Handler, which adds the token
+		// itself. The token therefore does not need to be secret.
+		s.token = "in-process"
 		return s, nil
 	}
 	loopback, err := IsLoopbackAddress(cfg.HTTP)
@@ -226,9 +245,9 @@ func CloseListener(l net.Listener) error {
 	return nil
 }
 
-// Whenever training has run for trainingSlice, it yields the processor and waits for the
-// predictions in progress. It waits for at most trainingWaits, so that it makes progress under any
-// load.
+// These constants give predictions priority over training. Each time that training has run for
+// trainingSlice, it pauses until no prediction is in progress. A pause lasts at most trainingWaits,
+// so that training still makes progress under heavy load.
 const (
 	trainingSlice = 500 * time.Microsecond
 	trainingWaits = 4 * time.Millisecond
@@ -307,10 +326,11 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 		replies: s.deps.Replies, encode: s.deps.Encode, idPrefix: audit.Mark(m.Name, version)}
 	release.outline = &model.Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema}
 	release.cost = costOf(m)
-	release.predictor, _ = predictor.New(m) // SelfTest has already checked this error
+	// The error can be ignored, because the release has passed SelfTest, which makes the same call.
+	release.predictor, _ = predictor.New(m)
 	release.outputSpecs = s.deps.Replies.add(release.predictor.Outputs())
-	// Load the histories as late as possible. Any row that arrives between now and the moment when
-	// the release is served forces a full reload.
+	// For a recommender, load the customers' past items. Do this as late as possible: a row that is
+	// stored after this load, but before the release is served, forces a full reload.
 	release.histories = s.newHistories(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -320,22 +340,24 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 		release.unseen = before.unseen
 	}
 	next[m.Name] = release
-	// Create the counter at 0, so that the first prediction shows up as an increase.
+	// Create the model's Prometheus counter now, with the value 0, so that monitoring sees the
+	// first prediction as an increase.
 	s.deps.Metrics.predictions.WithLabelValues(m.Name)
 	release.alerts = s.deps.Metrics.alerts.WithLabelValues(m.Name)
 	s.current.Store(&next)
 	s.warnUnusedReplies()
 }
 
-// Skip marks a version of a model as unusable. Versions then includes it, so it is not downloaded
-// again.
+// Skip marks a version of a model as unusable on this node. The Versions method then reports that
+// version as if it were being served, so the node does not download it again.
 func (s *Server) Skip(name string, version uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.skipped[name] = max(s.skipped[name], version)
 }
 
-// Versions returns, for each model, the newest version that is being served or has been skipped.
+// Versions returns the newest version of each model that the node does not need to download. That
+// version is either being served or was marked as unusable by Skip.
 func (s *Server) Versions() map[string]uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,12 +15,14 @@ import (
 // totals since the node learnt of the canary. The node reports these totals to the coordinators,
 // but never individual predictions.
 type Serving struct {
-	Model    string  `json:"model"`
-	Canary   uint64  `json:"canary"`   // version of the canary release
-	Version  uint64  `json:"version"`  // version that this node serves
-	Requests int64   `json:"requests"` // prediction requests, including failed ones
-	Failed   int64   `json:"failed"`   // requests that returned an error
-	Latency  []int64 `json:"latency"`  // histogram of successful requests, indexed by latency.Bucket
+	Model    string `json:"model"`
+	Canary   uint64 `json:"canary"`   // version of the canary release
+	Version  uint64 `json:"version"`  // version that this node serves
+	Requests int64  `json:"requests"` // prediction requests, including failed ones
+	Failed   int64  `json:"failed"`   // requests that returned an error
+	// Latency is a histogram of the response times of successful requests, indexed by
+	// latency.Bucket.
+	Latency []int64 `json:"latency"`
 	// Examples is the number of predictions that have received feedback, and Correct is how many of
 	// them were correct. Loss is their total cross entropy in units of 2^-20 nats.
 	Examples int64 `json:"examples"`
@@ -28,8 +30,9 @@ type Serving struct {
 	Loss     int64 `json:"loss"`
 }
 
-// minFeedbackBatch is the minimum number of outcomes that are added to Serving at once. This
-// prevents anyone from comparing two reports to learn whether a single prediction was correct.
+// minFeedbackBatch is the number of prediction outcomes that must accumulate before they are added
+// to the totals that the node reports. Otherwise, someone could compare two reports to learn
+// whether a single prediction was correct.
 const minFeedbackBatch = 10
 
 // servingStats collects Serving statistics for the models that have a canary.
@@ -38,7 +41,8 @@ type servingStats struct {
 	byModel map[string]*servingCounter
 }
 
-// servingCounter holds a Serving and the outcomes that have not been added to it yet.
+// servingCounter holds a model's reported canary statistics, and the recent outcomes that are not
+// included in them yet; see minFeedbackBatch.
 type servingCounter struct {
 	Serving
 	recent model.Evaluation
@@ -69,7 +73,8 @@ func newServingCounter(r *release, canary uint64) *servingCounter {
 		Latency: make([]int64, latency.NumBuckets)}}
 }
 
-// Servings returns the statistics that Measure has enabled, sorted by model name.
+// Servings returns the canary statistics of the models that were passed to Measure, sorted by model
+// name.
 func (s *Server) Servings() []Serving {
 	out, models := []Serving{}, s.models()
 	for _, name := range slices.Sorted(maps.Keys(models)) {
@@ -82,8 +87,9 @@ func (s *Server) Servings() []Serving {
 	return out
 }
 
-// count calls add with a release's counter, if statistics are being collected for its model. A
-// newer release of the model resets the counter.
+// count calls the add function with the canary statistics of the release r. It does nothing if no
+// statistics are being collected for the model, or if they belong to a newer release. If r is newer
+// than the release that they belong to, the statistics are reset first.
 func (v *servingStats) count(r *release, add func(*servingCounter)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -121,7 +127,9 @@ func (v *servingStats) recordOutcomes(r *release, rows []schemas.Row) {
 		return
 	}
 	rows, _, err := r.encoded(rows)
-	if err != nil { // the encoder is being downloaded; skip these outcomes
+	if err != nil {
+		// The texts cannot be encoded, usually because the text encoder is still being downloaded.
+		// Omit these outcomes from the statistics.
 		return
 	}
 	e := r.predictor.Evaluate(r.model.Statistics.Matrix(rows))

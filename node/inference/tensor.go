@@ -23,8 +23,8 @@ type Tensor struct {
 	// Data holds the values in row-major order, either flat or nested to match Shape. null means a
 	// missing value.
 	Data []any `json:"data,omitempty"`
-	// Parameters is a JSON object. Its field binary_data_size is the size of the tensor's binary
-	// data, which follows the JSON.
+	// Parameters is a JSON object. If the tensor is sent as binary data after the request's JSON,
+	// the object's field binary_data_size gives the size of that data in bytes.
 	Parameters any `json:"parameters,omitempty"`
 }
 
@@ -79,8 +79,9 @@ func flatten(flat, nested []any, shape []int) ([]any, error) {
 	return flat, nil
 }
 
-// check verifies that a tensor holds n rows of the given width. It checks both the tensor's shape
-// and its number of values (count).
+// check returns an error unless a tensor holds n rows of the given width. It checks both the
+// tensor's declared shape and the count argument, which is the number of values that the tensor
+// actually has.
 func (t *Tensor) check(count, n, width int) error {
 	switch {
 	case count == 0:
@@ -145,8 +146,9 @@ func valueKind(datatype string) string {
 	return ""
 }
 
-// featuresInput is the name of the tensor that holds encoded features in place of per-column
-// inputs. It is not available if the schema has a column with this name.
+// featuresInput is the name of a tensor with which a client can send already encoded features
+// instead of one input per column. If the schema has a column with this name, the name refers to
+// that column instead.
 const featuresInput = "features"
 
 // isFeatureMatrix reports whether the inputs start with the "features" tensor rather than with a
@@ -159,11 +161,13 @@ func hasColumn(s *schemas.Schema, name string) bool {
 	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })
 }
 
-// maxFeature is the maximum absolute value in the "features" input. All ids are smaller.
+// maxFeature is the maximum absolute value in the "features" input. It is large enough for every id
+// that a model accepts.
 const maxFeature = 1 << 24
 
-// readFeatureMatrix reads the "features" input, whose values are already standardised or one-hot
-// encoded, and whose ids are integers. The result is stored in the scratch buffers.
+// readFeatureMatrix reads the "features" input, which the client has already encoded for the model:
+// numbers are standardised, categories are one-hot encoded, and ids are integers. The result points
+// into the reusable buffers of the space argument.
 func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	t, width := &in.tensors[0], m.Network.Inputs()
 	if len(in.tensors) > 1 {
@@ -177,7 +181,9 @@ func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, in
 		return nil, 0, err
 	}
 	n, shaped := v.Len()/width, *t
-	if slices.Equal(t.Shape, append([]int{n}, m.Schema.Input()...)) { // accept the shape of an image
+	// A client may send images in the model's input shape instead of as flat rows. The values are
+	// in the same order, so treat the tensor as flat.
+	if slices.Equal(t.Shape, append([]int{n}, m.Schema.Input()...)) {
 		shaped.Shape = []int{n, width}
 	}
 	if err := shaped.check(v.Len(), n, width); err != nil {

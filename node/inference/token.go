@@ -50,10 +50,10 @@ func openToken(dir string, rand io.Reader) (token, error) {
 	return token(text), nil
 }
 
-// isDamagedToken reports whether text looks like a corrupted token: either a truncated result of
-// newToken, or a text with bytes that are invalid in an HTTP header. A short token that the node
-// owner chose does not count as damaged, because that mistake must be reported rather than
-// repaired.
+// isDamagedToken reports whether text looks like a corrupted token file. That is the case if it is
+// a truncated hexadecimal token, or contains bytes that are invalid in an HTTP header. Any other
+// short text was probably chosen by the node owner. It does not count as damaged, so that the owner
+// gets an error and the token is not silently replaced.
 func isDamagedToken(text string) bool {
 	return len(text) < 32 && strings.Trim(text, "0123456789abcdef") == "" ||
 		!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)
@@ -71,7 +71,8 @@ func newToken(path string, rand io.Reader) (token, error) {
 // authorizes reports whether a request's Authorization header contains the token.
 func (t token) authorizes(r *http.Request) bool { return t.matches(r.Header.Get("Authorization")) }
 
-// matches reports whether credentials contain the token. The scheme is not case-sensitive.
+// matches reports whether the value of an Authorization header is "Bearer" followed by the token.
+// The word "Bearer" is not case-sensitive.
 func (t token) matches(credentials string) bool {
 	scheme, shown, _ := strings.Cut(credentials, " ")
 	return strings.EqualFold(scheme, "Bearer") && t != "" &&

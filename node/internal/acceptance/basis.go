@@ -10,37 +10,42 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Basis determines which of a node's rows are used to evaluate a release.
+// Basis describes how a release was trained, as far as that determines which of a node's rows may
+// be used to evaluate the release.
 type Basis struct {
-	Train      review.Window `json:"train,omitzero"` // rows that the release was trained on
+	// Train is the range of rows that the release was trained on.
+	Train      review.Window `json:"train,omitzero"`
 	Validation review.Window `json:"judge,omitzero"`
 	// Private is true if a differentially private job trained the release on this node's rows,
 	// including some of its validation rows.
 	Private bool `json:"private,omitempty"`
-	Days    int  `json:"days,omitempty"` // days of rows that the private job read; 0 means no limit
-	// ReplacesPlain is true if the release comes from a private job and replaces a non-private
-	// release without being compared with it.
+	// Days is the number of recent days whose rows the private job read. 0 means no limit.
+	Days int `json:"days,omitempty"`
+	// ReplacesPlain is true if the release comes from a private job and succeeds a release of a
+	// non-private job. The node then accepts it without comparing the two.
 	ReplacesPlain bool `json:"replaces_plain,omitempty"`
 
 	Personalise bool `json:"personalise,omitempty"` // whether the job enables personal models
-	// Release is the release's version. It is 0 if the release was fetched by an older version of
-	// choir, which did not record a basis.
+	// Release is the release's version. It is 0 if an older version of choir downloaded the
+	// release, because older versions did not save this information.
 	Release uint64 `json:"release,omitempty"`
 
-	since review.Window // if set, overrides the Train and Validation windows; see ForPersonalModel
+	// since is a range of rows that replaces both the Train and the Validation range if it is set.
+	// Only ForPersonalModel sets it.
+	since review.Window
 }
 
-// BasisOf returns the basis that the coordinator specifies for a release. It returns an error if a
-// row window is invalid.
+// BasisOf returns the evaluation settings (Basis) that the coordinator sent with a release. It
+// returns an error if the range of training or validation rows is invalid.
 func BasisOf(r *choirv1.Release) (Basis, error) {
 	b := Basis{Train: review.WindowOf(r.TrainWindow), Validation: review.WindowOf(r.JudgeWindow),
 		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain}
 	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 
-// ForPersonalModel returns the basis for a personal model that is trained at the given time. A
-// personal model may use validation rows that a private job has read, because the noise has
-// prevented the release from memorising them.
+// ForPersonalModel returns a copy of b that selects the rows for a personal model that is trained
+// at the given time. The copy does not exclude the validation rows that a private job has trained
+// on. They are still usable, because the job's noise prevented the release from memorising them.
 func (b Basis) ForPersonalModel(now time.Time) Basis {
 	b.Private = false
 	if b.Days > 0 {
@@ -49,15 +54,16 @@ func (b Basis) ForPersonalModel(now time.Time) Basis {
 	return b
 }
 
-// freshPeriod is the time after its arrival during which a row is used for evaluation even if the
-// coordinator reports concept drift. It is long enough to cover weekly imports.
+// freshPeriod applies after a job has detected concept drift. Rows from before the detection are
+// then used for evaluation only for this long after their arrival. The period is long enough that a
+// node with weekly imports still has rows to use.
 const freshPeriod = 8 * 24 * time.Hour
 
 // FollowsDrift reports whether the job has detected concept drift and trained only on the rows
 // after it.
 func (b Basis) FollowsDrift() bool { return !b.Train.All() }
 
-// apply restricts the reader to the rows that the basis selects.
+// apply restricts the reader to the rows on which the release may be evaluated.
 //
 // If the job has detected concept drift, the rows that arrived before the detection may all be
 // outdated. They are therefore used only for freshPeriod after their arrival. Without this limit, a
@@ -75,14 +81,17 @@ func (b Basis) apply(rows *examples.Reader) {
 
 func freshSince(rows *examples.Reader) time.Time { return rows.Snapshot().Now().Add(-freshPeriod) }
 
-// whyNotEvaluated returns a message for the node owner if the basis excludes so many validation
-// rows that a release cannot be evaluated. Otherwise it returns "".
+// whyNotEvaluated explains to the node owner why too few validation rows remain to evaluate a
+// release. Rows are excluded if a private job has trained on them, or if they predate concept
+// drift. The result is "" if enough rows remain, or if the node had too few to begin with.
 func (b Basis) whyNotEvaluated(rows *examples.Reader) string {
 	if !b.Private && !b.FollowsDrift() || rows.Snapshot().Count(store.Validation) < minRows {
 		return ""
 	}
 	switch n, err := rows.Count(store.Validation); {
-	case err != nil || n >= minRows: // damaged tables are reported elsewhere in the status
+	// Either enough rows remain, or the table cannot be read. The node's status reports a damaged
+	// table separately, so neither case needs a message.
+	case err != nil || n >= minRows:
 		return ""
 	case b.Private:
 		return "cannot evaluate releases, because a private job has read this node's validation rows; " +
@@ -92,8 +101,9 @@ func (b Basis) whyNotEvaluated(rows *examples.Reader) string {
 		"newer rows or submit feedback"
 }
 
-// ageNote returns a note for the node owner if a rejection is based only on old rows, and otherwise
-// "". As a side effect, it changes which rows the reader selects.
+// ageNote returns a note to append to the message about a rejected release. The note warns the node
+// owner that the release was evaluated only on old rows. It is "" if some rows were recent. As a
+// side effect, ageNote changes which rows the reader selects.
 func (b Basis) ageNote(rows *examples.Reader) string {
 	noneSince := func(t time.Time) bool {
 		rows.ArrivedSince(t)

@@ -21,20 +21,20 @@ const (
 	// this threshold, only a few nodes in a thousand reject a release that is as good as the
 	// previous one.
 	minZScore = 3
-	// refusedZScore replaces minZScore while a rejection is in force. The lower value makes it
-	// harder for a release to be accepted. This is needed because the test is repeated often and
-	// could pass by chance: the rejected release is retested whenever rows arrive, and a recurring
-	// job sends a similar release every night.
+	// refusedZScore is the threshold that applies instead of minZScore after the node has rejected
+	// a release of the model. It is lower, so a release is harder to accept. The rejected release
+	// is retested whenever rows arrive, and a recurring job may send a similar release every night.
+	// With the normal threshold, one of these many tests could pass by chance.
 	refusedZScore = 1
-	// minRows is the minimum number of rows in an evaluation window. It is enough to detect a very
-	// large increase in loss.
+	// minRows is the minimum number of validation rows on which a release is evaluated. Even this
+	// small number is enough to detect a very large increase in loss.
 	minRows = 5
 	// maxRows is the maximum number of rows, newest first, on which releases are compared. Their
 	// losses are kept in memory.
 	maxRows = 1 << 16
-	// maxUnencodedRows replaces maxRows while many of the rows' texts are still waiting to be
-	// encoded as vectors. Releases are checked even outside the node's training hours, so the check
-	// must take only seconds.
+	// maxUnencodedRows is the maximum number of rows on which releases are compared while many of
+	// the table's texts have not been converted to vectors yet. That conversion is slow. The
+	// comparison must take only seconds, because it also runs outside the node's training hours.
 	maxUnencodedRows = 256
 )
 
@@ -53,7 +53,9 @@ func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measur
 		r.losses = loss.Evaluate(r.losses, rows, has, &sum)
 		r.losses = r.losses[:min(len(r.losses), maxRows)]
 	})
-	labelTask, _ := task.OfModel(m) // cannot fail, because creating loss checked the task
+	// The error can be ignored, because creating the loss argument has already checked the model's
+	// task.
+	labelTask, _ := task.OfModel(m)
 	r.metric, r.minEffect = labelTask.Figures()[0], loss.MinEffect()
 	if values := task.Values(labelTask, &sum); values != nil {
 		r.value = fromMillionths(values[0])
@@ -69,8 +71,9 @@ func fromMillionths(millionths int64) *float64 {
 	return &v
 }
 
-// measureBoth evaluates the model in use (old), using its predictor p, and then the new model m.
-// The row reader must use the schema of m.
+// measureBoth evaluates the served model (the old argument) and the new model m on the same
+// validation rows. The argument p is the served model's predictor. The row reader must use the
+// schema of m.
 func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
 ) (before, now measurement, err error) {
@@ -80,7 +83,8 @@ func measureBoth(
 	}
 	rows.Limit(store.Validation, limit)
 	oldRows, terms, newLoss := rows, m, review.NewLossAs
-	// the old model needs columns that the new schema lacks
+	// If the served model cannot read rows in the new schema, for example because a column was
+	// removed, read the rows a second time in the served model's own schema.
 	if !review.Comparable(m.Schema, old.Schema) {
 		if oldRows, err = rows.As(old.Schema); err != nil {
 			return before, now, err
@@ -102,14 +106,15 @@ func measureBoth(
 	return before, now, err
 }
 
-// clearlyWorse reports whether r is worse than the other measurement. This requires a significantly
-// higher loss, and the user-facing metric must confirm the difference. It also returns the title
-// and the two values of the metric that shows the difference.
+// clearlyWorse reports whether the model measured in r is worse than the one measured in the than
+// argument. Two conditions must hold: the loss is significantly higher, and the model's main
+// metric, such as accuracy, is also worse. If that metric cannot be compared, the loss alone
+// decides. The other results are the metric's title and its two values, for use in a message.
 func (r measurement) clearlyWorse(
 	than measurement, zScore float64,
 ) (title string, before, now float64, worse bool) {
 	if len(r.losses) != len(than.losses) {
-		return // the models were evaluated on different rows
+		return // The two models were evaluated on different rows, so their losses cannot be compared.
 	}
 	c := eval.Compare(than.losses, r.losses)
 	if !c.Worse(zScore, r.minEffect) {
@@ -120,12 +125,15 @@ func (r measurement) clearlyWorse(
 		return "loss", before, now, true
 	}
 	before, now = *than.value, *r.value
-	if r.metric.Lower { // for an error metric, the loss test above has established significance
+	if r.metric.Lower {
+		// Lower is better for this metric, as with RMSE. The test of the loss above has already
+		// shown that the difference is significant, so any increase confirms it.
 		return r.metric.Title, before, now, now > before
 	}
-	// A proportion p can drop by chance, with a standard error of at most √(p(1−p)/n). An AUC is a
-	// proportion of pairs and may depend on a few rows of one class, so it uses the largest
-	// possible error, at p = 0.5.
+	// The remaining metrics, such as accuracy, are proportions. The drop must exceed the sampling
+	// noise, whose standard error for a proportion p of n rows is at most √(p(1−p)/n). An AUC may
+	// depend on only a few rows of a rare class, so for an AUC assume the largest possible error,
+	// which occurs at p = 0.5.
 	p := (before + now) / 2
 	if r.metric.Key == "auc" {
 		p = .5

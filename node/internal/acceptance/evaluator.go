@@ -39,13 +39,19 @@ import (
 // Set the exported fields, then call Open. It is safe for concurrent use.
 type Evaluator struct {
 	ServeWorse bool // accept releases even if they are worse than the one in use
-	TrainLocal bool // store job specs, so that Run can train local models
+	// TrainLocal enables local models. The Evaluator then saves each job's spec, so that Run can
+	// train a local model with the same settings.
+	TrainLocal bool
 
-	Server   *inference.Server // holds the releases in use; required only by CheckWorse and Run
+	// Server is the prediction server that serves the current releases. Only CheckWorse and Run
+	// require it.
+	Server   *inference.Server
 	Tables   *store.Tables
 	Examples *examples.Pool
-	IsBusy   func() bool // reports whether a round needs the processor
-	Log      *slog.Logger
+	// IsBusy reports whether the node is working on a round. Background tasks pause while it
+	// returns true.
+	IsBusy func() bool
+	Log    *slog.Logger
 	// Personal returns the personal model of a release in use, or nil if there is none. The field
 	// is optional.
 	Personal func(release *model.Model) *personal.Model
@@ -72,7 +78,8 @@ func (e *Evaluator) NotifyChange(release *model.Model) {
 	}
 }
 
-// Results returns the results of all models that were evaluated or rejected, sorted by name.
+// Results returns the evaluation results, sorted by model name. It includes each model that has a
+// metric, a rejected release or a reason why it cannot be evaluated.
 func (e *Evaluator) Results() []Result {
 	all := e.results.all()
 	for i := range all {
@@ -81,9 +88,13 @@ func (e *Evaluator) Results() []Result {
 			m, _ = e.Server.Model(all[i].Model)
 		}
 		if m == nil || e.PersonalModel(m) == nil {
-			all[i].Personal = nil // the personal model is not served and may have been deleted
+			// The node is not serving a personal model, and may have deleted it, so omit the saved
+			// metric.
+			all[i].Personal = nil
 		}
-		if m != nil && e.TableOf(m) == nil { // the model's table was dropped
+		if m != nil && e.TableOf(m) == nil {
+			// The model's table has been dropped, so omit the metrics that were computed on its
+			// rows.
 			all[i].Federated, all[i].Local = nil, nil
 		}
 	}
@@ -103,13 +114,16 @@ func (e *Evaluator) ForgetRefused(model string) {
 
 // Size is the memory usage of a release, in bytes.
 type Size struct {
-	Served  int64 `json:"served"`
-	Loading int64 `json:"loading"` // peak usage between the download and the swap
+	Served int64 `json:"served"`
+	// Loading is the peak memory usage while the release is being loaded, from its download until
+	// it is served.
+	Loading int64 `json:"loading"`
 }
 
-// Largest returns, per model, the size of the largest release that the node might be serving. It
-// includes a model only if the node chose among several of its releases by evaluating them on
-// privacy-protected rows.
+// Largest returns the memory size to account for each model whose served release must stay secret.
+// That applies if the node chose between several releases by evaluating them on protected rows. The
+// size is that of the largest of those releases, so that the memory accounting does not reveal the
+// choice.
 func (e *Evaluator) Largest() map[string]Size { return e.results.largest() }
 
 // SetLargest sets the size that Largest returns for a model. The zero Size removes the entry.
@@ -119,8 +133,9 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 	}
 }
 
-// RecordServing records the basis of the release that is about to be served, and whether the node
-// has rows to evaluate it on.
+// RecordServing is called before the node starts serving a release. It saves the release's Basis,
+// which selects the rows for later evaluations. If too few of those rows exist, it also saves an
+// explanation for the node owner.
 func (e *Evaluator) RecordServing(m *model.Model, b Basis) {
 	var why string
 	if rows, err := e.RowsFor(m.Schema, b); err == nil {
@@ -135,10 +150,11 @@ func (e *Evaluator) RecordServing(m *model.Model, b Basis) {
 	}
 }
 
-// Basis returns the basis of the model's release in use.
+// Basis returns the settings that select the rows on which the model's served release is evaluated.
 func (e *Evaluator) Basis(model string) Basis { return e.results.get(model).Basis }
 
-// RefusedBasis returns the basis of the release that Refused returns.
+// RefusedBasis returns the settings that select the rows on which the model's last rejected release
+// is evaluated.
 func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.get(model).RefusedBasis }
 
 // ErrWorse is wrapped by the error that CheckWorse returns for a rejected release.
@@ -176,12 +192,13 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	return usererr.WithKind(errors.New(why), ErrWorse)
 }
 
-// whyWorse describes how much worse m performs than the release in use. It returns "" if the
-// difference, measured in standard errors, is below the given margin.
+// whyWorse describes how much worse m performs than the release that is being served. It returns ""
+// if the difference, measured in standard errors, is below the given margin.
 //
-// The second result is false if no conclusion is possible, because the node cannot read its rows or
-// has too few. The exception is a node that has too few rows after concept drift. That result is
-// conclusive, because the rows that caused an earlier rejection no longer apply.
+// The second result reports whether the comparison was conclusive. It is false if the node cannot
+// read its rows or has too few. However, if the job has detected concept drift, it is true even
+// with too few rows. This lifts an earlier rejection, which was based on rows that are now
+// outdated.
 func (e *Evaluator) whyWorse(
 	m *model.Model, b Basis, margin float64,
 ) (why string, conclusive bool) {
@@ -197,7 +214,8 @@ func (e *Evaluator) whyWorse(
 	}
 	for range examples.MaxErasureRetries {
 		rows, err := e.RowsFor(m.Schema, b)
-		if err != nil { // the node has no table for the model
+		if err != nil {
+			// The models cannot be compared, usually because the node has no table for this model.
 			return "", false
 		}
 		before, now, err := measureBoth(old, e.Server.Predictor(old), m, rows)
@@ -219,8 +237,8 @@ func (e *Evaluator) whyWorse(
 	return "", false
 }
 
-// RowsFor returns a reader for the rows that match the schema and the basis. It has the same row
-// limits as a training round.
+// RowsFor returns a reader for the table with the given schema, restricted to the rows that b
+// selects for evaluation. The reader has the same limits on the number of rows as a training round.
 func (e *Evaluator) RowsFor(schema *schemas.Schema, b Basis) (*examples.Reader, error) {
 	table, err := e.Tables.For(schema)
 	if err != nil {
@@ -246,7 +264,9 @@ func (e *Evaluator) updateResult(model string, how func(*savedResult)) {
 func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared) {
 	if !e.TrainLocal || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
 		spec.Rounds == 0 || declared.Check(capability.Part{Needs: capability.Native}) != nil {
-		return // this node cannot train a local model for such a job
+		// Local models are disabled, or the node cannot train one for this kind of job, so the spec
+		// is not needed.
+		return
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(spec)
 	if err == nil && !bytes.Equal(body, e.results.get(spec.Model).Job) {
@@ -254,7 +274,8 @@ func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared
 	}
 }
 
-// errYielded cancels local training when a round or a release needs the memory.
+// errYielded is the cause with which local training is cancelled when a round or a new release
+// needs its memory.
 var errYielded = errors.New("local training was cancelled to free memory for a round or a release")
 
 // trainLocal trains a local model with the settings of the model's job, and evaluates it. It does
@@ -310,8 +331,9 @@ func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 	return err
 }
 
-// Claim reserves memory for a background task; see examples.Pool.Claim. Background tasks run one at
-// a time, because two tasks that keep yielding to each other might never finish.
+// Claim reserves memory for a background task, such as training a local model. The yield function
+// is called when other work needs that memory; see examples.Pool.Claim. Only one background task
+// runs at a time, because two tasks that kept interrupting each other might never finish.
 func (e *Evaluator) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
 	select {
 	case e.backgroundSlot <- struct{}{}:

@@ -13,12 +13,13 @@ import (
 )
 
 // A node keeps its local model so that it can evaluate the model on rows that arrive later. The
-// model is never served. It is stored in alone-NAME.choir, where NAME is the hex-encoded model
-// name. The table destroys that file's encryption key whenever it destroys a row.
+// model is never served. It is stored in the encrypted file alone-NAME.choir, where NAME is the
+// hex-encoded model name. Whenever a row of the table is destroyed, so is the file's encryption
+// key, because the model may have learnt from that row.
 const (
 	localModelPrefix = "alone-"
-	// maxLocalModelBytes is the maximum size of a local model that is kept. Kept models do not
-	// count towards the node's memory limit.
+	// maxLocalModelBytes is the size of the largest local model that the node keeps after training.
+	// The size is capped because these models are not counted towards the node's memory limit.
 	maxLocalModelBytes = 16 << 20
 )
 
@@ -26,13 +27,15 @@ const (
 type localModels struct {
 	dir string
 
-	mu     sync.Mutex // guards the field below, and the files
+	mu     sync.Mutex // mu guards byName and the local models' files on disk.
 	byName map[string]localModel
 }
 
 type localModel struct {
 	*model.Model
-	source *store.Snapshot // closed snapshot, used to detect erasures since training
+	// source is the snapshot of the table from when the model was trained or loaded. It is already
+	// closed, and is kept only to detect whether rows have been erased since then.
+	source *store.Snapshot
 }
 
 func (k *localModels) file(name string, source *store.Snapshot) (sealedfile.File, error) {
@@ -41,8 +44,8 @@ func (k *localModels) file(name string, source *store.Snapshot) (sealedfile.File
 	return sealedfile.In(k.dir, fileName, box), err
 }
 
-// saveLocal replaces the stored local model. It returns false if the model cannot be kept for a
-// reason that retraining would not fix, for example because it is too large.
+// saveLocal replaces the stored local model with m. It returns false if the model was not kept and
+// training it again would not help, for example because the model is too large.
 func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapshot) bool {
 	k := e.local
 	k.mu.Lock()
@@ -54,7 +57,8 @@ func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapsho
 		return errors.Is(err, store.ErrErased)
 	}
 	bytes := 4 * int64(len(m.Params))
-	// The size is doubled to allow for the predictor's copy of the weights.
+	// Do not keep a model that needs too much memory. The second check doubles the size, because a
+	// predictor makes its own copy of the weights.
 	if bytes > maxLocalModelBytes || e.Examples.Budget().IsLarge(2*bytes) {
 		return false
 	}
@@ -84,7 +88,9 @@ func (e *Evaluator) LocalModel(release *model.Model) *model.Model {
 	}
 	if one.Model == nil || one.source.Erased() {
 		delete(k.byName, name)
-		e.updateResult(name, func(w *savedResult) { w.TrainingDigest = "" }) // triggers retraining
+		// The model is missing, or rows that it was trained on may have been erased. Clearing the
+		// digest makes Run train it again.
+		e.updateResult(name, func(w *savedResult) { w.TrainingDigest = "" })
 		return nil
 	}
 	if one.Schema.Digest() != release.Schema.Digest() {
@@ -93,8 +99,9 @@ func (e *Evaluator) LocalModel(release *model.Model) *model.Model {
 	return one.Model
 }
 
-// dropErased removes from memory every local model whose table has had rows erased, including
-// models that no longer have a served release.
+// dropErased removes a local model from memory if rows have been erased from its table since it was
+// trained. It checks all local models, including those for which no release is being served any
+// more.
 func (k *localModels) dropErased() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -16,14 +16,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// localTrainingBudget is the training time, excluding pauses, after which no new pass starts. It is
-// long enough for a small network to converge, and short compared with a job's rounds.
+// localTrainingBudget limits the time spent training a local model, excluding pauses. After this
+// time, no new pass over the rows starts. The limit is long enough for a small network to converge,
+// and short compared with a job's rounds.
 const localTrainingBudget = 30 * time.Second
 
-// TrainLocal trains a job's model on the rows of one node. It returns the model from the best pass
-// and its metric on the validation rows, which is nil if undefined. The metric uses two-fold
-// cross-validation: each fold is evaluated with the pass that is best on the other fold. TrainLocal
-// calls pause before each step.
+// TrainLocal trains a job's model on the rows of one node, and calls pause before each step. It
+// returns the model from the best pass over the rows, and a validation metric. The metric is nil if
+// it is undefined on these rows.
+//
+// Choosing the best pass and measuring it on the same rows would overstate the metric. The
+// validation rows are therefore split into two halves, and each half is evaluated with the pass
+// that performed best on the other half.
 func TrainLocal(
 	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader,
 	pause func(),
@@ -75,7 +79,8 @@ func TrainLocal(
 	return m, nil, nil
 }
 
-// evaluateFolds evaluates each half of the validation rows.
+// evaluateFolds splits the validation rows into two halves (folds) by hashing each row, and returns
+// the model's evaluation on each half.
 func evaluateFolds(
 	from *examples.Reader, evaluate func([]schemas.Row, [][]int32) model.Evaluation,
 ) (sums [2]model.Evaluation, err error) {
@@ -102,14 +107,18 @@ func sumFolds(folds [2]model.Evaluation) (sum model.Evaluation) {
 	return sum
 }
 
-// crossSelection tracks the best training pass on each of the two validation folds.
+// crossSelection tracks which training pass performed best on each half (fold) of the validation
+// rows.
 type crossSelection struct {
 	labelTask task.Task
 	best      [2][]int64
-	heldOut   [2]model.Evaluation // evaluation of each fold's best pass on the other fold
+	// heldOut[i] is the evaluation, on the other half of the rows, of the pass that performed best
+	// on half i.
+	heldOut [2]model.Evaluation
 }
 
-// observe records the evaluations of one pass. Ties go to the later pass.
+// observe records the evaluations of one training pass on both halves of the validation rows. If
+// the pass ties with the best so far, it becomes the new best.
 func (c *crossSelection) observe(folds [2]model.Evaluation) {
 	for fold := range folds {
 		values := task.Values(c.labelTask, &folds[fold])

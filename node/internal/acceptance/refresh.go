@@ -22,17 +22,20 @@ import (
 const (
 	pollInterval = 5 * time.Second  // how often to look for a new release and for new rows
 	retryDelay   = 10 * time.Minute // pause after an error
-	// RestFactor limits how often new rows trigger an evaluation: the next one waits RestFactor
-	// times as long as the previous one took.
+	// RestFactor limits how often new rows cause a release to be evaluated again. After an
+	// evaluation that took time t, the node waits at least RestFactor × t before new rows trigger
+	// another.
 	RestFactor = 100
 )
 
 // checkpoint identifies the release, rows and personal model that were last evaluated.
 type checkpoint struct {
-	version   uint64
-	rows      TableVersion
-	personal  weak.Pointer[personal.Model] // weak, so that an erased model is not kept in memory
-	notBefore time.Time                    // earliest time at which new rows trigger an evaluation
+	version uint64
+	rows    TableVersion
+	// personal is a weak pointer, so that the checkpoint does not keep a personal model in memory
+	// after an erasure has discarded it.
+	personal  weak.Pointer[personal.Model]
+	notBefore time.Time // earliest time at which new rows trigger an evaluation
 }
 
 // TableVersion identifies the contents of a table, and changes whenever they do. The zero value
@@ -42,8 +45,8 @@ type TableVersion struct {
 	revision uint64
 }
 
-// TableVersion returns the current version of the table that the named model reads. The table is
-// determined by the release in use.
+// TableVersion returns the current version of the table that the named model's served release
+// reads. It returns the zero value if there is no such release or table.
 func (e *Evaluator) TableVersion(name string) TableVersion {
 	m, _ := e.Server.Model(name)
 	if m == nil {
@@ -65,8 +68,8 @@ func (e *Evaluator) TableOf(m *model.Model) *store.Store {
 	return table
 }
 
-// Run keeps the metrics of the releases in use up to date, and trains local models to compare them
-// with, until ctx is cancelled. It works only while the schedule allows training.
+// Run keeps the metrics of the served releases up to date until ctx is cancelled. It also trains
+// local models for comparison. It does this work only while the node's schedule allows training.
 func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 	checkpoints := map[string]checkpoint{}
 	for ctx.Err() == nil {
@@ -76,7 +79,9 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 			now := checkpoint{version: used.Version, rows: e.TableVersion(used.Name)}
 			if m, _ := e.Server.Model(used.Name); m != nil {
 				now.personal = weak.Make(e.PersonalModel(m))
-				e.LocalModel(m) // triggers retraining if the local model was erased
+				// Call LocalModel for its side effect: if an erasure has discarded the local model,
+				// it marks the model for retraining.
+				e.LocalModel(m)
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
 				if e.isDue(used.Name, checkpoints[used.Name], now) && when.PauseReason() == "" &&
@@ -96,12 +101,12 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 				wait = retryDelay
 			}
 		}
-		_ = pause.For(ctx, wait) // the loop condition handles cancellation
+		_ = pause.For(ctx, wait) // An error means that ctx was cancelled, which ends the loop.
 	}
 }
 
-// awaitsVectors reports whether many texts are still waiting to be encoded as vectors for the
-// release of the model that is in use.
+// awaitsVectors reports whether the named model uses a text encoder that still has many of the
+// table's texts to convert to vectors. Run postpones the model's evaluation while that is the case.
 func (e *Evaluator) awaitsVectors(name string) bool {
 	m, _ := e.Server.Model(name)
 	if m == nil {
@@ -112,7 +117,8 @@ func (e *Evaluator) awaitsVectors(name string) bool {
 		embedding.Remaining(table, m.Schema) > embedding.SmallBacklog
 }
 
-// isDue reports whether the model's release in use needs to be evaluated again.
+// isDue reports whether the model's served release needs to be evaluated again, for example because
+// the release or the table's rows have changed.
 func (e *Evaluator) isDue(name string, last, now checkpoint) bool {
 	switch known := e.results.get(name); {
 	case now.rows == TableVersion{}:
@@ -152,7 +158,9 @@ func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, e
 // version and the number of validation rows.
 func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows int, _ error) {
 	m, version := e.Server.Model(name)
-	if m == nil { // the release was recalled in the meantime
+	if m == nil {
+		// The model is no longer being served, because its release was recalled after Run listed
+		// it.
 		return 0, 0, store.ErrErased
 	}
 	known := e.results.get(name)
@@ -181,7 +189,9 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 	}
 	was := known.String() + known.NotEvaluated
 	note(&known)
-	if known.String()+why != was { // write only if the displayed text changed, which is rare
+	// Save the result to disk only if its text in the node's status has changed. Most evaluations
+	// change the metrics too little for that.
+	if known.String()+why != was {
 		e.updateResult(name, note)
 	}
 	if why == "" {

@@ -47,19 +47,28 @@ const resultsFile = "worth"
 // savedResult is a Result plus the state that the node needs to keep it up to date.
 type savedResult struct {
 	Result
-	Job             []byte `json:"job,omitempty"`     // spec of the job that trains the model
-	TrainingDigest  string `json:"trained,omitempty"` // digest of the local model's rows and settings
-	TooLarge        bool   `json:"unkept,omitempty"`  // the local model is too large to keep
-	ComparedRelease uint64 `json:"done,omitempty"`    // release last compared with the local model
-	ValidationRows  int    `json:"judged,omitempty"`  // number of validation rows in that comparison
-	Largest         Size   `json:"largest,omitzero"`  // see Evaluator.Largest
+	Job []byte `json:"job,omitempty"` // spec of the job that trains the model
+	// TrainingDigest is a digest of the rows and settings with which the local model was trained.
+	// If it is empty, the model needs to be trained.
+	TrainingDigest string `json:"trained,omitempty"`
+	TooLarge       bool   `json:"unkept,omitempty"` // the local model is too large to keep
+	// version of the release that was last compared with the local model
+	ComparedRelease uint64 `json:"done,omitempty"`
+	// ValidationRows is the number of validation rows that the node had when it last compared a
+	// release with the local model.
+	ValidationRows int `json:"judged,omitempty"`
+	// Largest is the memory size to account for the model if its served release must stay secret;
+	// see Evaluator.Largest.
+	Largest Size `json:"largest,omitzero"`
 
-	Basis        Basis `json:"basis,omitzero"` // basis of the release in use
+	// Basis selects the rows on which the served release is evaluated.
+	Basis        Basis `json:"basis,omitzero"`
 	RefusedBasis Basis `json:"refused_basis,omitzero"`
 }
 
-// setNotEvaluated records why releases cannot be evaluated. If the reason is not empty, it also
-// clears the metrics, because the rows that they were computed on no longer apply.
+// setNotEvaluated records why the model's releases cannot be evaluated, where "" means that they
+// can. Any other reason also clears the saved metrics, because they were computed on rows that may
+// no longer be used.
 func (w *savedResult) setNotEvaluated(why string) {
 	w.NotEvaluated = why
 	if why != "" {
@@ -67,8 +76,8 @@ func (w *savedResult) setNotEvaluated(why string) {
 	}
 }
 
-// isDone reports whether the release has been evaluated and, if the node can train a local model,
-// compared with that model.
+// isDone reports whether the node has finished evaluating the given release. If the node can train
+// a local model, that includes the comparison with the local model.
 func (w savedResult) isDone(release uint64) bool {
 	return w.ComparedRelease == release && (w.Job == nil || w.TrainingDigest != "")
 }

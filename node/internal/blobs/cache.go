@@ -2,10 +2,12 @@
 // to, using as little traffic as possible. Fetcher gets a task's blobs, and Cache stores them on
 // disk.
 //
-// Until a job ends, the node caches the model that it last trained from and the other blobs of that
-// task. It also caches the candidates, which are the model variants that its last evaluation task
-// compared. The next model can then be downloaded as a diff, or without its frozen tensors. Files
-// are named by blob id. A file that is damaged, or was not cached for lack of disk space, is
+// Until a job ends, the node caches the blobs of its last training task, including the model. The
+// next model can then be downloaded as a diff, or without its frozen tensors, which training does
+// not change. The node also caches the model variants that its last evaluation task compared, which
+// are called candidates.
+//
+// Files are named by blob id. If a file is damaged, or was not cached for lack of disk space, it is
 // downloaded again.
 package blobs
 
@@ -27,9 +29,11 @@ import (
 
 // Cache stores blobs and unfinished transfers in a node's directory. It is safe for concurrent use.
 type Cache struct {
-	dir       string
-	box       *seal.Box
-	resumable partial.Dir // holds transfers and catalogues; zero if they are not persisted
+	dir string
+	box *seal.Box
+	// resumable is the directory for unfinished transfers and for large schemas and model headers.
+	// It is the zero value if these are not saved to disk.
+	resumable partial.Dir
 }
 
 // NewCache returns the cache in a node's directory. If keepTransfers is false, unfinished transfers
@@ -44,12 +48,13 @@ func NewCache(dir string, box *seal.Box, keepTransfers bool) *Cache {
 
 // Names of the subdirectories that hold unfinished transfers.
 const (
-	taskTransfers   = "task"   // for the current task
-	maskedTransfers = "masked" // for a masked upload, which may run concurrently with a task
+	taskTransfers = "task" // downloads and uploads of the current task
+	// the upload of a masked update, which may run concurrently with another task
+	maskedTransfers = "masked"
 )
 
-// Transfers returns the directory for one group of unfinished transfers. The argument names what
-// the transfers are for, such as a release.
+// Transfers returns the directory for the unfinished downloads and uploads that serve one purpose,
+// such as fetching a release. The owner argument is the name of that purpose.
 func (c *Cache) Transfers(owner string) partial.Dir {
 	return c.resumable.Sub("transfers").Sub(owner)
 }
@@ -66,16 +71,17 @@ func (c *Cache) keptDir() string { return filepath.Join(c.dir, "kept") }
 
 func jobDir(job string) string { return hex.EncodeToString([]byte(job)) }
 
-// Names of the directories for a job's cached blobs, and of the file that identifies the model that
-// the node last trained from.
+// These are the names used in each job's cache. One directory holds the blobs of the last training
+// task, and another holds the model variants of the last evaluation task. baseFile identifies the
+// model that the node last trained from.
 const (
 	keptTraining   = "training"
 	keptCandidates = "candidates"
 	baseFile       = "base"
 )
 
-// kept returns one of the two directories for a job's cached blobs. The second argument selects it,
-// and is keptTraining or keptCandidates.
+// kept returns a directory of a job's cached blobs. The part argument is keptTraining for the blobs
+// of training tasks, or keptCandidates for those of evaluation tasks.
 func (c *Cache) kept(job, part string) partial.Dir {
 	return partial.In(filepath.Join(c.keptDir(), jobDir(job), part), c.box)
 }
@@ -113,8 +119,9 @@ func (c *Cache) Find(id []byte) (body []byte, in partial.Dir) {
 	return nil, partial.Dir{}
 }
 
-// recordBase records the id of the model that a task trains from, and the size in bytes of the
-// frozen tensors at the end of its file.
+// recordBase records the id of the model that a task trains from, so that the next model can be
+// downloaded as a diff. It also records the size in bytes of the model's frozen tensors. Training
+// does not change those tensors, which form the end of the model file.
 func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	frozen := 0
 	if job != nil {
@@ -123,7 +130,8 @@ func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	c.keptFor(t).Write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
 }
 
-// base returns the values that recordBase last recorded for a job. id is nil if there is no record.
+// base returns the id of the model that the node last trained from in a job, and the size in bytes
+// of that model's frozen (untrained) tensors. id is nil if recordBase has not recorded a model.
 func (c *Cache) base(job string) (id []byte, frozen uint64) {
 	b, _ := c.kept(job, keptTraining).Peek(baseFile)
 	if len(b) <= 32 {
@@ -142,8 +150,9 @@ func (c *Cache) baseOf(t *choirv1.Task) (id []byte) {
 	return id
 }
 
-// FrozenTensors returns a job's frozen tensors, which form the end of each of its model files. It
-// returns nil if the job has none or they are not cached.
+// FrozenTensors returns the bytes of a job's frozen tensors, which training does not change. Every
+// model file of the job ends with these bytes, so they need not be downloaded again. The result is
+// nil if the job has no frozen tensors or they are not cached.
 func (c *Cache) FrozenTensors(job string) []byte {
 	id, frozen := c.base(job)
 	if frozen == 0 {

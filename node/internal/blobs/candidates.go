@@ -13,12 +13,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// smallCandidateBytes is the maximum size of a candidate (a model variant to evaluate) that is
-// prefetched. For larger candidates, an extra round trip is negligible.
+// smallCandidateBytes is the maximum size of a model variant that an evaluation task downloads in
+// advance. Downloading in advance saves one network round trip, which is negligible compared with
+// the download time of a larger file.
 const smallCandidateBytes = 1 << 20
 
-// prefetchCandidates concurrently downloads all of a task's candidates except the first to disk, so
-// that they cost a single round trip. Fetch later reads them from disk and downloads whatever is
+// prefetchCandidates downloads the model variants (candidates) of an evaluation task to disk. It
+// skips the first, which the caller already has. The downloads run concurrently, so together they
+// cost a single network round trip. Fetch later reads the files from disk and downloads whatever is
 // missing.
 func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *jobspec.Job) {
 	var (
@@ -27,7 +29,9 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 		done, total uint64
 	)
 	disk := f.Cache.Transfers(taskTransfers)
-	f.Progress.Computing() // the first download has finished
+	// Report that the download of the first model variant has finished, before reporting the
+	// progress of the remaining ones.
+	f.Progress.Computing()
 	f.Progress.Downloading(0, 0)
 	for i, id := range t.Candidates[:min(len(t.Candidates), fedavg.MaxParts)] {
 		same := func(other []byte) bool { return bytes.Equal(other, id) }
@@ -43,14 +47,17 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 			done, total = done+uint64(more), total+uint64(moreTotal)
 			f.Progress.Downloading(done, total)
 		}
-		wg.Go(func() { _ = f.Client.Prefetch(ctx, p) }) // Fetch retries and reports errors
+		// An error is ignored here. Fetch later downloads whatever is missing, and reports any
+		// error then.
+		wg.Go(func() { _ = f.Client.Prefetch(ctx, p) })
 	}
 	wg.Wait()
 }
 
-// has reports whether the download of a task's blob can be skipped.
+// has reports whether a blob does not need to be prefetched, normally because it is already cached
+// or is the node's saved release.
 func (f *Fetcher) has(t *choirv1.Task, id []byte) bool {
-	if len(id) != 32 { // Fetch rejects the invalid id
+	if len(id) != 32 { // The id is invalid, so do not prefetch it. Fetch reports the error later.
 		return true
 	}
 	kept, _ := f.Cache.Find(id)

@@ -18,13 +18,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// catalogues returns the directory that caches large schemas and model headers. A schema that lists
-// an item catalogue can be megabytes in size. Tasks refer to it as a blob, and the header of each
-// round's model repeats it. Caching both means that they are downloaded once per job.
+// catalogues returns the directory that caches large schemas and model file headers. A schema that
+// lists a catalogue of items can be megabytes in size. Every task refers to that schema, and the
+// header of every round's model file contains another copy. With this cache, the schema and the
+// header are each downloaded only once per job.
 
 func (f *Fetcher) catalogues() partial.Dir { return f.Cache.resumable.Sub("catalogues") }
 
-// withSchema returns a copy of the task in which the job's full schema is filled in from its blob.
+// withSchema handles a task whose job spec contains only the blob id of a large schema. It gets
+// that blob from the cache or downloads it, and returns a copy of the task that contains the full
+// schema.
 func (f *Fetcher) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Task, error) {
 	name := hex.EncodeToString(t.Job.SchemaBlob)
 	schema := f.catalogues().Read(name)
@@ -42,11 +45,13 @@ func (f *Fetcher) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Tas
 	return whole, nil
 }
 
-// maxCatalogues is the maximum number of files in the catalogues directory. Each job uses two.
+// maxCatalogues is the maximum number of large schemas and model file headers that are cached. Each
+// job needs two files: its schema and its header.
 const maxCatalogues = 16
 
-// fetchAfterHeader downloads a task's model, reusing the cached header of the job's previous model
-// as the start of the file. If the header has changed, the download starts from scratch.
+// fetchAfterHeader downloads a task's model without its header, which is large because it contains
+// the schema. It copies the header from the job's previous model, and resumes the download from
+// there. If the header has changed, the whole file is downloaded.
 func (f *Fetcher) fetchAfterHeader(
 	ctx context.Context, t *choirv1.Task, d *transport.Download,
 ) ([]byte, error) {
@@ -56,7 +61,9 @@ func (f *Fetcher) fetchAfterHeader(
 		d.Disk.Write(file, 0, header)
 	}
 	body, err := f.Client.Fetch(ctx, d)
-	if len(body) >= 8 { // a safetensors file begins with the length of its header
+	// Cache this model's header for the next download. The model is a safetensors file, whose first
+	// 8 bytes give the length of the header.
+	if len(body) >= 8 {
 		now := body[:min(binary.LittleEndian.Uint64(body), uint64(len(body)))]
 		if !bytes.Equal(now, header) {
 			f.saveCatalogue(name, now)
@@ -65,8 +72,8 @@ func (f *Fetcher) fetchAfterHeader(
 	return body, err
 }
 
-// saveCatalogue saves a file in the catalogues directory and evicts the oldest files beyond
-// maxCatalogues.
+// saveCatalogue caches a large schema or model file header. It evicts the oldest files, so that at
+// most maxCatalogues remain.
 func (f *Fetcher) saveCatalogue(name string, body []byte) {
 	disk := f.catalogues()
 	var files []os.FileInfo

@@ -15,13 +15,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// minDerivedBytes is the minimum size of an initial model that the node computes instead of
-// downloading. Computing the model costs an extra round trip for the statistics.
+// minDerivedBytes is the size from which the node computes a job's initial model itself instead of
+// downloading it. For a smaller model that is not worthwhile, because computing it needs an extra
+// request for the column statistics.
 const minDerivedBytes = 32 << 10
 
-// derive computes a model locally in the same way as the coordinator did, which saves the download.
-// It applies only to jobs with the adaptive codec. It returns nil if the result does not match id,
-// since a coordinator of another version may compute a different model.
+// derive tries to avoid a download by computing a model in the same way as the coordinator did. It
+// handles a job's initial model and int8 variants, but only for jobs that use the adaptive codec.
+// It returns nil if it cannot compute the model or if the result does not have the given blob id.
+// The id can differ if the coordinator runs another version of choir.
 func (f *Fetcher) derive(ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job) []byte {
 	if job == nil || !job.Adaptive {
 		return nil
@@ -43,8 +45,9 @@ func (f *Fetcher) derive(ctx context.Context, t *choirv1.Task, id []byte, job *j
 	return body
 }
 
-// firstModel computes the initial model from the job's seed. It returns nil if the task uses a
-// different model or the model should be downloaded instead.
+// firstModel computes a job's initial model from the job's random seed. It returns nil if the task
+// does not start from that model, or if the model should be downloaded instead, for example because
+// it is small.
 func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.Job) *model.Model {
 	size := 4 * int64(job.Network.Size())
 	if t.Key.GetRound() != 1 || len(t.Job.StartModel) > 0 || size < minDerivedBytes ||
@@ -54,7 +57,8 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	if job.Schema == nil {
 		return job.InitialModel(t.Job, nil, nil)
 	}
-	// The statistics are not cached separately, because the model includes them.
+	// Download the column statistics, which are needed to compute the model. They are not cached
+	// separately, because the computed model contains them.
 	body, err := f.Client.Fetch(ctx, f.downloadForTask(t.Statistics))
 	if err != nil {
 		return nil
@@ -66,8 +70,8 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	return job.InitialModel(t.Job, statistics, nil)
 }
 
-// isDerived reports whether the node tries to compute a task's candidate model i locally, by
-// quantising candidate i-1.
+// isDerived reports whether the node tries to compute model variant i of an evaluation task instead
+// of downloading it. The node does that for an int8 variant, by quantising variant i-1.
 func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
 	if job == nil || !job.Adaptive || i < 1 {
 		return false
@@ -77,14 +81,16 @@ func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
 	return name == model.VariantInt8 || name == model.VariantStudentInt8
 }
 
-// int8Candidate computes the int8 candidate model with the given id by quantising the candidate
-// that precedes it in the task. It returns nil if id is not an int8 variant or cannot be derived.
+// int8Candidate computes an int8 model variant for an evaluation task, instead of downloading it.
+// It quantises the variant that precedes it in the task's list. It returns nil if id does not refer
+// to an int8 variant, or if the variant cannot be computed.
 func (f *Fetcher) int8Candidate(t *choirv1.Task, id []byte, job *jobspec.Job) *model.Model {
 	i := slices.IndexFunc(t.Candidates, func(c []byte) bool { return bytes.Equal(c, id) })
 	if !isDerived(t, i, job) {
 		return nil
 	}
-	// Quantisation needs a second copy of the parameters.
+	// Quantisation needs memory for two float32 copies of the parameters. If that is too much, the
+	// caller downloads the variant instead.
 	if f.CheckSize(2*4*int64(job.Network.Size())) != nil {
 		return nil
 	}

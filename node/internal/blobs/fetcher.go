@@ -16,24 +16,31 @@ import (
 
 // Fetcher gets the blobs of one task at a time. Set the exported fields before use.
 type Fetcher struct {
-	Cache     *Cache
-	Client    *transport.Client
-	Releases  releases
-	Progress  progress
-	CheckSize func(bytes int64) error // rejects a file that is too large before it is downloaded
+	Cache    *Cache
+	Client   *transport.Client
+	Releases releases
+	Progress progress
+	// CheckSize is called with a file's size before the download, and returns an error if the file
+	// is too large.
+	CheckSize func(bytes int64) error
 	Log       *slog.Logger
 	// KeepAll enables caching for every job. If it is false, blobs are cached only for jobs whose
 	// models are sent as diffs.
 	KeepAll bool
 
-	task         *choirv1.Task // the current task, set once its schema is complete
-	schemaInBlob bool          // whether the current task's schema is a separate blob
+	// task is the current task, including the job's full schema. It is nil outside Begin and End.
+	task *choirv1.Task
+	// schemaInBlob is true if the current job's schema is so large that it was sent as a separate
+	// blob.
+	schemaInBlob bool
 }
 
-// releases gives access to the node's saved and recalled releases, since a task may refer to the
-// blob of a release.
+// releases gives the Fetcher access to the releases that the node has saved or that have been
+// recalled. A task may need the same blob as a release. A saved blob then need not be downloaded,
+// and a recalled one must not be used.
 type releases interface {
-	// SavedBlob returns the blob's content if it is the model's saved release, and nil otherwise.
+	// SavedBlob returns the content of the release that the node has saved on disk for the named
+	// model, if that release has the given blob id. Otherwise it returns nil.
 	SavedBlob(model string, id [32]byte) []byte
 	// RefuseRecalled returns an error if the blob belongs to a recalled release. In that case it
 	// also destroys all copies of the blob.
@@ -46,8 +53,9 @@ type progress interface {
 	Computing() // called when a download has finished
 }
 
-// Begin discards the unfinished transfers of other tasks and returns the task with the job's full
-// schema filled in. On error it returns t unchanged. Call End when the task is done.
+// Begin makes t the current task, and discards the unfinished transfers of other tasks. If t refers
+// to the job's schema only by blob id, Begin returns a copy of t that contains the full schema. On
+// error it returns t unchanged. Call End when the task is done.
 func (f *Fetcher) Begin(ctx context.Context, t *choirv1.Task) (_ *choirv1.Task, err error) {
 	chain := transport.ChainFile(f.Cache.baseOf(t))
 	f.Cache.TransfersFor(t).KeepOnly(append(transfersOf(t), chain)...)
@@ -64,7 +72,7 @@ func (f *Fetcher) Begin(ctx context.Context, t *choirv1.Task) (_ *choirv1.Task, 
 // End clears the current task.
 func (f *Fetcher) End() { f.task, f.schemaInBlob = nil, false }
 
-// transfersOf returns the names of the transfer files that may belong to a task.
+// transfersOf returns the names of all files that a task may create for its downloads and uploads.
 func transfersOf(t *choirv1.Task) []string {
 	names := transport.UploadFiles()
 	ids := [][]byte{t.Job.GetSchemaBlob(), t.Model, t.Statistics, t.StrategyState}
@@ -99,9 +107,10 @@ func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte
 	return f.Client.Fetch(ctx, d)
 }
 
-// fetchCached returns a task's blob. It tries the cache, diffs, the saved release and local
-// computation before it falls back to a full download. It then caches the blob in place of older
-// ones.
+// fetchCached returns a blob that a task needs, and avoids a full download if it can. It first
+// tries the cache, then diffs from an earlier model, then the release that is saved on disk, and
+// then computing the blob locally. It caches the result, replacing the blobs of the job's earlier
+// tasks.
 func (f *Fetcher) fetchCached(
 	ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job,
 ) (body []byte, err error) {
@@ -137,11 +146,13 @@ func (f *Fetcher) fetchCached(
 	if isModel || len(t.Candidates) > 0 {
 		to.KeepOnly(transfersOf(t)...)
 	}
-	// Require twice the blob's size, to leave disk space for the update.
+	// Cache the blob only if the disk has space for twice its size, so that enough space remains to
+	// save the node's update.
 	if diskspace.Check(f.Cache.dir, 2*uint64(len(body))) == nil && to != from {
 		to.LinkOrWrite(hex.EncodeToString(id), body, from)
 	}
-	// Check this last, because the release may be recalled during the download.
+	// Reject the blob if it belongs to a recalled release. This check comes after the download,
+	// because the recall order may arrive while the download is running.
 	if err := f.Releases.RefuseRecalled([32]byte(id)); err != nil {
 		return nil, err
 	}

@@ -7,9 +7,9 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// A cost is a privacy cost computed under two alternative assumptions. In the worst case, no other
-// party is honest. Under the other assumption, the peers that the node owner trusts add their share
-// of the noise.
+// A cost is a privacy cost that is computed under two assumptions. The worstCase field assumes that
+// only this node adds noise. The honestPeers field assumes that the peers that the node owner
+// trusts also add their share of the noise.
 type cost struct{ worstCase, honestPeers dp.Price }
 
 func (c cost) add(d cost) cost {
@@ -18,15 +18,18 @@ func (c cost) add(d cost) cost {
 
 func (c cost) times(n int64) cost { return cost{c.worstCase.Times(n), c.honestPeers.Times(n)} }
 
-// totals holds a node's total privacy spending in the worst case, and assuming that its trusted
-// peers are honest.
+// totals holds a node's total privacy spending under two assumptions: that only this node adds
+// noise (worstCase), and that its trusted peers also add their share (honestPeers).
 type totals struct{ worstCase, honestPeers dp.Account }
 
 // A charge is a privacy cost that applies to the rows of a range of days.
 type charge struct {
-	days      dp.Window // the zero value means all rows
-	price     cost
-	remaining cost // upper bound on what the job will still cost a row, including this charge
+	// days is the range of days whose rows are charged. The zero value means the rows of all days.
+	days  dp.Window
+	price cost
+	// remaining is an upper bound on the privacy cost that the job can still cause for any one row,
+	// including this charge.
+	remaining cost
 }
 
 func (t totals) begin(c charge) totals {
@@ -40,9 +43,10 @@ func (t totals) pay(c charge) totals {
 		c.price.honestPeers, 1)}
 }
 
-// costs returns a job's one-time cost (for its noised statistics) and its cost per training round.
-// Only the node's own share of the noise counts, unless the node owner has agreed to rely on the
-// noise of pinned peers. Agreeing later does not lower earlier costs, because the peers may not
+// costs returns two privacy costs of a job: the one-time cost of its noisy column statistics, and
+// the cost of each training round. By default, the costs assume that only this node adds noise. If
+// the node owner has agreed to trust pinned peers, the honestPeers cost of a round includes their
+// noise too. Such an agreement does not lower the cost of earlier rounds, because the peers may not
 // have been pinned at the time.
 func costs(p policy.Rules, job fedavg.Privacy) (entry, round cost) {
 	entry.worstCase, round.worstCase = dp.Prices(mechanism.WithoutPeers(job))

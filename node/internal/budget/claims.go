@@ -20,21 +20,24 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ClaimFunc sends a claim to the coordinators. A claim is a request to record that this node
-// succeeds the node whose rows it has restored.
+// ClaimFunc sends a claim to the coordinators. A claim asks them to record that this node has taken
+// over another node's rows, and with them that node's privacy budget.
 type ClaimFunc func(context.Context, *choirv1.SucceedRequest) (*choirv1.SucceedReply, error)
 
 const (
 	retryInterval = time.Minute
-	// Accepted claims are sent again periodically, because coordinators that were restored from a
-	// backup may have lost them.
+	// resendInterval is how often the node repeats the budget transfers that the coordinators have
+	// already accepted. Coordinators that were restored from a backup may have lost the record of a
+	// transfer.
 	resendInterval = time.Hour
 )
 
-// Run sends the ledger's claims to the coordinators, with retries, until ctx is done. It makes no
-// calls if the ledger has never had a Hold.
+// Run asks the coordinators to record that this node has taken over the privacy budget of restored
+// rows. It retries until ctx is done. It sends nothing if the ledger has never recorded such rows
+// (see Hold).
 func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
-	// A node that has just started may not know its coordinators yet, so the backoff starts short.
+	// The delay between retries starts at one second and then doubles. It starts short because the
+	// first attempt may fail only because a newly started node has not found its coordinators yet.
 	for wait := time.Second; ctx.Err() == nil; wait = min(2*wait, retryInterval) {
 		if err := k.Settle(ctx, ask); err != nil && ctx.Err() == nil && wait == retryInterval {
 			log.Warn("the privacy budget of the restored rows still counts as spent", "error", err)
@@ -47,7 +50,9 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 			again = time.After(resendInterval)
 		}
 		for _, h := range e.Lifted {
-			_, _ = ask(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key}) // retried in an hour
+			// Repeat a transfer that was already accepted, in case the coordinators have lost it.
+			// An error is ignored, because the loop sends the request again within an hour.
+			_, _ = ask(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key})
 		}
 		select {
 		case <-ctx.Done():
@@ -57,14 +62,15 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 	}
 }
 
-// claimOf returns the claim to send in order to lift a Hold. It returns nil if there is nothing to
-// send until the node owner acts.
+// claimOf returns the request that asks the coordinators to transfer the privacy budget of the rows
+// that h blocks. It returns nil if no request can be sent until the node owner acts.
 func (k *Succession) claimOf(h Hold) *audit.Succeeded {
 	by := func(basis string) *audit.Succeeded {
 		return &audit.Succeeded{Succession: audit.Succession{Node: k.Node, From: h.Node, Basis: basis}}
 	}
 	switch {
-	// this node has left; the next node in this directory will claim
+	// This node has left the federation and kept its rows. The budget transfer must be requested by
+	// the next node that enrols in this directory, not by this one.
 	case h.Kept && bytes.Equal(h.Key, k.public()):
 		return nil
 	case h.Claim == nil && h.Quiet && h.Refused == "":
@@ -75,8 +81,8 @@ func (k *Succession) claimOf(h Hold) *audit.Succeeded {
 	return decodeClaim(h.Claim)
 }
 
-// Settle sends each pending claim once. If the coordinators reject a claim, Settle records the
-// reason in the hold and does not return an error for it.
+// Settle sends each pending request for a privacy budget transfer to the coordinators once. If they
+// reject a request, Settle records the reason in Hold.Refused and does not return an error for it.
 func (k *Succession) Settle(ctx context.Context, ask ClaimFunc) (err error) {
 	for _, h := range k.Read().Succession.Holds {
 		if r := k.claimOf(h); r != nil {
@@ -87,8 +93,9 @@ func (k *Succession) Settle(ctx context.Context, ask ClaimFunc) (err error) {
 	return err
 }
 
-// handleReply applies the coordinators' response to a claim. It does nothing if the hold has
-// changed since the claim was sent.
+// handleReply updates the ledger with the coordinators' response to a request for a privacy budget
+// transfer. If they accepted the request, it removes the Hold h, which blocked the restored rows.
+// It does nothing if h has changed in the ledger since the request was sent.
 func (k *Succession) handleReply(
 	h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, callErr error,
 ) error {
@@ -104,11 +111,14 @@ func (k *Succession) handleReply(
 			return fmt.Errorf("decode the coordinators' per-job privacy account of node %s: %w", r.From, err)
 		}
 	}
-	// choose the Rényi DP order now, so that no later job can choose it
+	// A budget limit is valid only if the Rényi DP order is fixed in advance. Normally an account's
+	// first job determines the order. Fix it here from the spending in the audit log, so that a
+	// later job cannot influence it.
 	logged = logged.Begin(logged.Most())
 	refused, err := refusalReason(r, callErr)
-	// If the coordinators have no record of the previous node, the rows came from another
-	// federation.
+	// The rows may have been kept in this directory by a node that left its federation. If the
+	// coordinators have no record of that node, it belonged to another federation, so their
+	// response does not count as a rejection.
 	otherFederation := h.Kept && status.Code(callErr) == codes.NotFound
 	if otherFederation {
 		refused = ""
@@ -141,19 +151,21 @@ func (k *Succession) handleReply(
 	})
 }
 
-// IsDefinitive reports whether callErr (which may be nil) is the coordinators' final decision on a
-// claim, so that retrying with another coordinator would not help.
+// IsDefinitive reports whether callErr is the coordinators' final decision on a request for a
+// privacy budget transfer. If it is, retrying with another coordinator would not help. A nil error
+// means acceptance, which is final.
 func IsDefinitive(callErr error) bool {
 	return slices.Contains([]codes.Code{codes.OK, codes.Unimplemented, codes.NotFound,
 		codes.FailedPrecondition, codes.InvalidArgument}, status.Code(callErr))
 }
 
-// refusalReason returns the reason why the coordinators rejected a claim, or callErr if they made
-// no decision.
+// refusalReason returns the reason why the coordinators rejected a request for a privacy budget
+// transfer, or "" if they accepted it. If they made no decision, for example because they were
+// unreachable, it returns callErr.
 //
-// There is one exception, for a claim that the rows have spent no budget. Such a claim counts as
-// accepted if the coordinators' version does not support claims, or if they have no record of the
-// previous node.
+// A request may state that the rows have spent no budget at all. Such a request is also treated as
+// accepted in two cases: the coordinators' version does not support transfers, or they have no
+// record of the previous node.
 func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 	switch code := status.Code(callErr); {
 	case callErr == nil || !IsDefinitive(callErr):
@@ -164,7 +176,8 @@ func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 		return "the coordinators run a version of choir that cannot transfer a privacy budget; " +
 			"upgrade them", nil
 	}
-	// escape untrusted text for the terminal
+	// The message comes from a coordinator and is shown in the node owner's terminal, so truncate
+	// it and escape any control characters.
 	quoted := fmt.Sprintf("%.400q", status.Convert(callErr).Message())
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`), nil
 }
