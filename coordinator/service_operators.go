@@ -61,7 +61,8 @@ func (c operatorsService) GetRelease(
 func (c *Coordinator) release(req *choirv1.ReleaseRequest) (*choirv1.Release, error) {
 	rel, ok := c.replica.State().Release(req.Model, req.Version)
 	if !ok && req.Version == 0 {
-		return nil, status.Errorf(codes.NotFound, "model %q has no release yet", req.Model)
+		return nil, status.Errorf(codes.NotFound,
+			"model %q does not exist, or has no release yet", req.Model)
 	}
 	if !ok {
 		return nil, status.Errorf(codes.NotFound, "model %q has no release %d", req.Model, req.Version)

@@ -86,8 +86,8 @@ func TestTrainerOnRows(t *testing.T) {
 	s.exact("mine")
 	answer := func(node string) string {
 		s.serves(node, "mine", 1)
-		out := s.prints("predict mine "+session+" --config "+node+".yaml", "probability")
-		return regexp.MustCompile(`probability.*`).FindString(out)
+		out := s.prints("predict mine "+session+" --config "+node+".yaml -o json", "probability")
+		return firstOutput(t, out)
 	}
 	before := answer("n1")
 	s.procs["n1"].kill()
@@ -105,7 +105,7 @@ func TestTrainerOnRows(t *testing.T) {
 	if err := os.WriteFile(s.path("asked.csv"), []byte(file), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.prints("predict mine asked.csv --config n1.yaml", ","+strings.Fields(before)[1]+",")
+	s.prints("predict mine asked.csv --config n1.yaml", ","+before+",")
 	s.submitText("more", job+"model: mine\nstart: mine\n")
 	s.prints("job watch more", "release 2")
 	s.choir("model", "rollback", "mine", "--to", "1")
@@ -223,4 +223,14 @@ func TestHangEndsWithItsRound(t *testing.T) {
 	s.submitText("next", keys+"rounds: 1\nminimum_cohort: 3\n")
 	s.ended("next", tier.Timeout)
 	s.prints("node status --config n3.yaml", "the round ended before this node finished")
+}
+
+// firstOutput returns the first number in a prediction in JSON, which has the full precision.
+func firstOutput(t *testing.T, prediction string) string {
+	t.Helper()
+	match := regexp.MustCompile(`"data":\[([^],]+)`).FindStringSubmatch(prediction)
+	if match == nil {
+		t.Fatalf("no output in %s", prediction)
+	}
+	return match[1]
 }

@@ -79,8 +79,8 @@ func TestTritonClient(t *testing.T) {
 	s.serves("n1", "visit", 1)
 	var want []float64
 	for _, row := range []string{session, strings.Replace(session, "pages=9", "pages=1", 1)} {
-		_, after, _ := strings.Cut(s.prints("predict visit --config n1.yaml "+row), "probability")
-		want = append(want, decode[float64](t, strings.Fields(after)[0]))
+		out := s.prints("predict visit --config n1.yaml -o json "+row, "probability")
+		want = append(want, decode[float64](t, firstOutput(t, out)))
 	}
 	ask := exec.CommandContext(t.Context(), program,
 		append([]string{"-c", tritonClient, http, grpc, s.path("n1/http.token")},

@@ -124,7 +124,7 @@ func TestTermsReadTheSameEverywhere(t *testing.T) {
 		const terminal = `(?m)^  ([A-Za-z ]+): +(.*)$`
 		signed := lines(approved, terminal)
 		l.says(strings.Join(signed, "\n"), "Purpose: one [U+202E]trial[U+000A]Rounds: 0", "Columns: ",
-			"for model m", "Nodes: those whose region is eu or us; goal in each round: 3; minimum cohort 2",
+			"for model m", "Nodes: those whose region is eu or us; each round waits for 3 updates; minimum cohort 2",
 			"Rounds: at most 1, plus more", "Recurrence: every 24h;",
 			"Protection: no differential privacy; unmasked updates", "End date: 2041-01-01")
 		_, console, _ := strings.Cut(l.console("/jobs/j"), "<h2>Job terms</h2>")

@@ -279,7 +279,8 @@ func summarizeRecord(rec audit.Record) string {
 	case *audit.JobUpdated:
 		return rec.Terms.Job + ", by " + rec.Terms.By
 	case *audit.OrdersConfirmed:
-		return "nodes' confirmations of orders"
+		return plural(len(rec.Confirmations), "signed response", "signed responses") +
+			" from nodes to erasure or recall orders"
 	case *audit.Weights:
 		return "digests of " + plural(len(rec.Files), "model file", "model files")
 	case *audit.Acted:
@@ -297,7 +298,7 @@ func summarizeRecord(rec audit.Record) string {
 	case *audit.ReleaseDeleted:
 		return fmt.Sprintf("%s version %d", rec.Model, rec.Version)
 	case *audit.RolledOut:
-		return fmt.Sprintf("%s version %d to %d%% of the nodes", rec.Model, rec.Version, rec.Percent)
+		return fmt.Sprintf("%s version %d to %d %% of the nodes", rec.Model, rec.Version, rec.Percent)
 	case *audit.Released:
 		return fmt.Sprintf("%s version %d, from round %d of %s",
 			rec.Model, rec.Version, rec.Round, rec.Job)

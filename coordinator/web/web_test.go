@@ -187,7 +187,7 @@ func (charged) Nodes(context.Context, *state.State) []*choirv1.NodeStatus {
 
 func TestNodesPageShowsSpentEpsilon(t *testing.T) {
 	never(t, page(t, site(t), "/nodes"), "epsilon")
-	want(t, page(t, charged{site(t)}, "/nodes"), "epsilon 2.50")
+	want(t, page(t, charged{site(t)}, "/nodes"), "epsilon 2.500")
 }
 
 func TestJobPage(t *testing.T) {
@@ -264,11 +264,11 @@ func TestCanaryOnItsPage(t *testing.T) {
 	again.Version, again.From, again.By, again.Canary = 2, 1, "olga",
 		state.Canary{Percent: 10, After: 1}
 	f.state.Releases["shop"] = append(f.state.Releases["shop"], again)
-	want(t, page(t, trying{f}, "/releases/shop/2"), "to which olga rolled back", "10% of the nodes",
+	want(t, page(t, trying{f}, "/releases/shop/2"), "to which olga rolled back", "10 % of the nodes",
 		"the others keep version 1", "It should not be promoted yet: too slow", "1\u202f234", "1.536ms",
 		"0.750")
 	never(t, page(t, trying{f}, "/releases/shop/1"), "of the nodes receive it first")
-	want(t, page(t, replaced{f}, "/releases/shop/2"), "10% of the nodes")
+	want(t, page(t, replaced{f}, "/releases/shop/2"), "10 % of the nodes")
 }
 
 func TestYoungJob(t *testing.T) {

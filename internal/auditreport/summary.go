@@ -101,6 +101,16 @@ func (r *builder) queries() []*Job {
 	return slices.DeleteFunc(slices.Clone(r.Jobs), func(j *Job) bool { return !j.isQuery() })
 }
 
+// CountJobs formats the number of training jobs and, if there are any, the number of queries.
+func (r *Report) CountJobs() string {
+	trainings := len(slices.DeleteFunc(slices.Clone(r.Jobs), (*Job).isQuery))
+	text := format.Count(trainings, "job")
+	if queries := len(r.Jobs) - trainings; queries > 0 {
+		text += ", " + countQueries(queries)
+	}
+	return text
+}
+
 func countQueries(n int) string { return format.Plural(fmt.Sprint(n), "query", "queries") }
 
 func describeJobs(names []string) string {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
 
@@ -58,8 +59,8 @@ func (c *OriginModel) String() string {
 // String formats the trace as human-readable lines.
 func (n *NodeTrace) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "node %s has spent epsilon %.2f at delta %g in private jobs\n", n.Name, n.Epsilon,
-		n.Delta)
+	fmt.Fprintf(&b, "node %s has spent epsilon %s at delta %g in private jobs\n", n.Name,
+		oversight.FormatEpsilon(n.Epsilon), n.Delta)
 	for _, j := range n.Jobs {
 		j.write(&b)
 		fmt.Fprintf(&b, "  updates in rounds %s\n", formatRanges(j.Rounds))
@@ -126,7 +127,8 @@ func (j JobTrace) write(b *strings.Builder) {
 		b.WriteString("  no officer approved or halted the job under these terms\n")
 	}
 	if j.Private {
-		fmt.Fprintf(b, "  epsilon spent in this job: %.2f at delta %g\n", j.Epsilon, j.Delta)
+		fmt.Fprintf(b, "  epsilon spent in this job: %s at delta %g\n",
+			oversight.FormatEpsilon(j.Epsilon), j.Delta)
 	}
 }
 

@@ -4,6 +4,7 @@ package format
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 )
 
@@ -57,3 +58,9 @@ func Thousands(digits, separator string) string {
 	}
 	return digits
 }
+
+// zeroUnits matches the zero seconds, or the zero minutes and seconds, that end a duration.
+var zeroUnits = regexp.MustCompile(`\b(\d+h)0m0s\b|\b((?:\d+h)?\d+m)0s\b`)
+
+// ShortDurations removes trailing zero units from the durations in a text: 24h0m0s becomes 24h.
+func ShortDurations(text string) string { return zeroUnits.ReplaceAllString(text, "$1$2") }

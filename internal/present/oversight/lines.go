@@ -45,7 +45,7 @@ func (t *Terms) currentLines() []Line {
 		{"Purpose", t.purpose()},
 		{"Columns", t.scoped(t.columns())},
 		{"Label", t.scoped(cmp.Or(t.Label, "the examples' own label") + ", for model " + t.Model)},
-		{"Nodes", t.nodes()},
+		{"Nodes", t.participants()},
 		{"Rounds", t.rounds()},
 		{"Recurrence", t.scoped(t.recurrence())},
 		{"Protection", t.protection()},
@@ -53,7 +53,7 @@ func (t *Terms) currentLines() []Line {
 	}
 	if t.Question != "" {
 		lines = []Line{{"Purpose", t.purpose()}, {"Query", t.Question}, {"Columns", t.columns()},
-			{"Nodes", t.nodes()}, {"Protection", exactQueryText}, {"End date", t.end()}}
+			{"Nodes", t.participants()}, {"Protection", exactQueryText}, {"End date", t.end()}}
 	}
 	if len(t.Encoders) > 0 {
 		lines = append(lines, Line{"Encoder", t.encoders()})
@@ -128,6 +128,32 @@ func join(names []string, separator string) string {
 	return strings.Join(all, separator)
 }
 
+// participants is like nodes, but explains the goal. The text of nodes is part of the JSON form of
+// a Change.
+func (t *Terms) participants() string {
+	if t.record == nil || !t.Complete {
+		return t.nodes()
+	}
+	goal := "an update from every eligible node"
+	if t.Goal > 0 {
+		goal = format.Count(t.Goal, "update")
+	}
+	return fmt.Sprintf("%s; each round waits for %s; minimum cohort %d", t.selection(), goal,
+		t.MinimumCohort)
+}
+
+// selection describes which nodes the job's conditions select.
+func (t *Terms) selection() string {
+	if len(t.Where) == 0 {
+		return "all"
+	}
+	var all []string
+	for _, c := range t.Where {
+		all = append(all, c.Label+" is "+join(c.Values, " or "))
+	}
+	return "those whose " + strings.Join(all, " and whose ")
+}
+
 func (t *Terms) nodes() string {
 	switch {
 	case t.record == nil:
@@ -136,18 +162,12 @@ func (t *Terms) nodes() string {
 		return fmt.Sprintf("minimum cohort %d; node selection and goal are %s",
 			t.MinimumCohort, notRecordedText)
 	}
-	which, goal := "all", "all of them"
-	if len(t.Where) > 0 {
-		var all []string
-		for _, c := range t.Where {
-			all = append(all, c.Label+" is "+join(c.Values, " or "))
-		}
-		which = "those whose " + strings.Join(all, " and whose ")
-	}
+	goal := "all of them"
 	if t.Goal > 0 {
 		goal = fmt.Sprint(t.Goal)
 	}
-	return fmt.Sprintf("%s; goal in each round: %s; minimum cohort %d", which, goal, t.MinimumCohort)
+	return fmt.Sprintf("%s; goal in each round: %s; minimum cohort %d", t.selection(), goal,
+		t.MinimumCohort)
 }
 
 func (t *Terms) rounds() string {

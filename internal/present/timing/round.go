@@ -75,7 +75,7 @@ func (r *Round) Cells() (took, nodes, straggler string) {
 	}
 	if s := r.WaitedFor; s != nil {
 		straggler = fmt.Sprintf("%s%s (%s%s)", s.Node,
-			textIf(s.Others > 0, fmt.Sprintf(" +%d", s.Others)),
+			textIf(s.Others > 0, fmt.Sprintf(" and %d more", s.Others)),
 			Duration(s.Seconds), textIf(s.Missed, ", no update received"))
 	}
 	return Duration(r.Seconds), nodes, straggler

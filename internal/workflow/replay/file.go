@@ -279,6 +279,11 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 		f.first = min(f.first, len(f.periods)-1)
 	}
 	switch {
+	case len(f.periods) < 2 && f.calendar.zone != nil && !isDate(rows[len(rows)-1].time) &&
+		rows[0].time >= 0:
+		return usererr.WithHint(fmt.Errorf("column %s contains small numbers rather than dates, so "+
+			"all rows fall in a single period", f.source.Time),
+			"set --every to a plain number, such as 100, or choose a date column with --time")
 	case len(f.periods) < 2:
 		return usererr.WithHint(fmt.Errorf("all rows fall in a single period, %s", f.periods[0].Name),
 			"choose shorter periods with --every, or another column with --time")

@@ -81,6 +81,17 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 	}
 }
 
+func TestCountersAreNotReportedAsDates(t *testing.T) {
+	schema, _ := readJob(t, datedSchema, "")
+	const rows = "at,x,y,shop,year\n1,1,no,a,1\n2,2,yes,a,1\n300,3,no,a,1\n"
+	for every, want := range map[string]string{"month": "rather than dates", "100": "<nil>"} {
+		_, err := Read(Source{File: strings.NewReader(rows), Schema: schema, Every: every})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("every %s: got %v, want %s", every, err, want)
+		}
+	}
+}
+
 func TestTooManyValuesShareNodesOnlyIfAsked(t *testing.T) {
 	schema, _ := readJob(t, datedSchema, "")
 	rows := datedRows

@@ -102,7 +102,7 @@ func (c Columns) lines(model string, all bool) []string {
 	const notable = .05 // minimum fraction of unknown or out-of-range values to display
 	noun, verdict := "new row", "no column has drifted"
 	if c.Requests {
-		noun = "requested row"
+		noun = "prediction input row"
 	}
 	if !c.Enough {
 		verdict = "too few rows to detect drift"

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"choir.example/internal/present/oversight"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 )
@@ -17,9 +18,9 @@ func PrintBudget(w io.Writer, s *node.Spent) {
 		return
 	}
 	if s.Epsilon > 0 {
-		fmt.Fprintf(w, "privacy budget: the rows have already spent epsilon %.2f at delta %v, which "+
+		fmt.Fprintf(w, "privacy budget: the rows have already spent epsilon %s at delta %v, which "+
 			"still counts\n",
-			s.Epsilon, s.Delta)
+			oversight.FormatEpsilon(s.Epsilon), s.Delta)
 	}
 	PrintLedgerState(w, s.Standing)
 }

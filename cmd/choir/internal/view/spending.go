@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/internal/job/protect"
+	"choir.example/internal/present/oversight"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -69,8 +70,8 @@ func DescribeMaxSpending(all []Spending, delta float64) string {
 	if highest.Epsilon == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%s has spent the most privacy budget: epsilon %.2f at delta %v", highest.Node,
-		highest.Epsilon, delta)
+	text := fmt.Sprintf("%s has spent the most privacy budget: epsilon %s at delta %v", highest.Node,
+		oversight.FormatEpsilon(highest.Epsilon), delta)
 	return strings.Join(append([]string{text}, DescribePeriods(highest)...), "\n")
 }
 
@@ -85,9 +86,10 @@ func DescribePeriods(all ...Spending) (lines []string) {
 		top := max(0, slices.IndexFunc(v.Periods,
 			func(p node.SpentPeriod) bool { return p.Epsilon == v.Epsilon }))
 		newest := v.Periods[len(v.Periods)-1]
-		text := fmt.Sprintf("rows from %s have spent epsilon %.2f, rows from %s have spent %.2f, and "+
-			"later rows start at %.2f",
-			v.Periods[top].First, v.Epsilon, newest.Last, newest.Epsilon, v.NewRows)
+		text := fmt.Sprintf("rows from %s have spent epsilon %s, rows from %s have spent %s, and "+
+			"later rows start at %s",
+			v.Periods[top].First, oversight.FormatEpsilon(v.Epsilon), newest.Last,
+			oversight.FormatEpsilon(newest.Epsilon), oversight.FormatEpsilon(v.NewRows))
 		if nodes[text] = append(nodes[text], v.Node); len(nodes[text]) == 1 {
 			texts = append(texts, text)
 		}

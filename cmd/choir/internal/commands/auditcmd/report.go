@@ -58,22 +58,25 @@ func (c *reportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, r)
 	}
-	printSummary(t.Out, r.Summary)
+	printSummary(t.Out, r.Summary, path)
 	if c.Bundle != "" {
 		fmt.Fprintf(t.Out, "%s is valid as of %s (source of this date: the %s)\n",
 			c.Bundle, r.AsOf, r.AsOfBasis)
 	}
 	_, err = fmt.Fprintf(t.Out, "%s: %s, %s, %s\n",
-		path, format.Count(len(r.Jobs), "job"), format.Count(len(r.Nodes), "node"),
+		path, r.CountJobs(), format.Count(len(r.Nodes), "node"),
 		format.Count(len(r.Incidents), "incident"))
 	return err
 }
 
-func printSummary(w io.Writer, summary []auditreport.Finding) {
+func printSummary(w io.Writer, summary []auditreport.Finding, path string) {
 	for _, f := range summary {
 		mark := " "
 		if f.Attention {
 			mark = "!"
+		}
+		if f.Attention && f.Section == "incidents" {
+			f.Text += " See the Incidents section of " + path + "."
 		}
 		fmt.Fprintf(w, "%s %-10s  %s\n", mark, f.Topic, format.OneLine(f.Text))
 	}

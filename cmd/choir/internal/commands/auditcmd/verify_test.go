@@ -23,8 +23,8 @@ func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
 		t.Fatal(err)
 	}
 	for output, want := range map[string]string{
-		"table": "shop-0000 has spent the most privacy budget: epsilon 1.00 at delta 1e-05\n" +
-			"shop-0000: rows from 2026-03-02 have spent epsilon 1.00, rows from 2026-03-06 have spent 0.",
+		"table": "shop-0000 has spent the most privacy budget: epsilon 1.000 at delta 1e-05\n" +
+			"shop-0000: rows from 2026-03-02 have spent epsilon 1.000, rows from 2026-03-06 have spent 0.",
 		"json": `{"first_day":"2026-03-03","last_day":"2026-03-05","epsilon":0.`,
 	} {
 		var said strings.Builder

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node"
@@ -91,7 +92,7 @@ func (c *nodesCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"LAST CONTACT", "CERTIFICATE EXPIRES", "EPSILON", "SERVES", "LABELS"},
 		Cells: func(n nodeRow) []any {
 			return []any{n.Name, n.state(), n.participation(), n.Spent, formatProtocol(n.Protocol),
-				n.Version, n.LastContact, n.Expires, fmt.Sprintf("%.2f", n.Epsilon),
+				n.Version, n.LastContact, n.Expires, oversight.FormatEpsilon(n.Epsilon),
 				strings.Join(rollout.ServedReleases(n.status), ", "),
 				cli.FormatPairs(n.Labels)}
 		},

@@ -16,8 +16,8 @@ func TestNodesWithTheSamePeriodsShareALine(t *testing.T) {
 	}
 	var said strings.Builder
 	printNodeNotes(&said, append(rows, newNodeRow(&choirv1.NodeStatus{Name: "c", Epsilon: 1})))
-	want := "a, b: rows from 2026-01-01 have spent epsilon 3.00, rows from 2026-01-08 have spent " +
-		"2.00, and later rows start at 1.00\nuse -o json to list every day for every node\n"
+	want := "a, b: rows from 2026-01-01 have spent epsilon 3.000, rows from 2026-01-08 have spent " +
+		"2.000, and later rows start at 1.000\nuse -o json to list every day for every node\n"
 	if said.String() != want {
 		t.Errorf("got %q, want %q", &said, want)
 	}

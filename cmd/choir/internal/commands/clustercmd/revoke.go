@@ -5,7 +5,11 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // revokeCommand implements `choir cluster revoke`.
@@ -33,7 +37,11 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.Confirm(t, c.Yes, "revoke node "+c.Node+" permanently?"); err != nil {
 		return err
 	}
-	if _, err := f.Operators().RevokeNode(ctx, &choirv1.RevokeNodeRequest{Name: c.Node}); err != nil {
+	_, err = f.Operators().RevokeNode(ctx, &choirv1.RevokeNodeRequest{Name: c.Node})
+	if status.Code(err) == codes.NotFound {
+		return usererr.WithHint(client.Explain(err), "run choir cluster nodes to see the nodes")
+	}
+	if err != nil {
 		return client.Explain(err)
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"name": c.Node, "state": "revoked"},

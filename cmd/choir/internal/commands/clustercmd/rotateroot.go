@@ -81,8 +81,8 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	return c.PrintResult(t, t.Err, map[string]any{"cluster": f.Cluster, "root": next.Fingerprint(),
 		"root_key": c.New},
-		"federation %s has a new root key\n  root key     %s (keep it off this machine, and destroy "+
-			"all copies of the old key)\n  fingerprint  %s", f.Cluster, c.New, next.Fingerprint())
+		"the rotation is complete\n  root key     %s (keep it off this machine, and destroy "+
+			"all copies of the old key)\n  fingerprint  %s", c.New, next.Fingerprint())
 }
 
 // rotateRoot makes the given key (next) the federation's root key.

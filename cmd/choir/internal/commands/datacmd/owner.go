@@ -112,19 +112,18 @@ func gapText(gap string, o *store.Owned) string {
 
 func tombstoneText(t *store.Tombstone) string {
 	text := "this customer was erased at " + t.Erased.Format(time.RFC3339)
-	until := t.Until.Format(time.RFC3339)
+	blocked := "\nrows dated up to " + t.Until.Format(time.RFC3339) + " are blocked from imports"
 	if t.UntilZoneless.After(t.Until) {
-		until += " (for times without a time zone, up to " + t.UntilZoneless.Format(time.DateTime) + ")"
+		blocked += "\nrows whose time has no time zone are blocked up to " +
+			t.UntilZoneless.Format(time.DateTime)
 	}
 	switch {
 	case t.Unfinished:
 		return text + "; the erasure is unfinished; run choir data erase to see why"
 	case t.Undated:
-		return text + "; rows " +
-			"dated up to " + until + " are blocked from imports; rows without a timestamp are also " +
-			"blocked until you run choir data lift"
+		return text + blocked + "\nrows without a timestamp are blocked until you run choir data lift"
 	case !t.Until.IsZero():
-		return text + "; rows dated up to " + until + " are blocked from imports"
+		return text + blocked
 	}
 	return text + "; the customer's rows are no longer blocked from imports"
 }

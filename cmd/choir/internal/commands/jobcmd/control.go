@@ -3,6 +3,7 @@ package jobcmd
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
@@ -29,6 +30,12 @@ func (c jobNameFlags) control(
 	}
 	reply, err := f.Operators().ControlJob(ctx,
 		&choirv1.ControlJobRequest{Name: c.Name, Action: action, Rounds: rounds})
+	// An error that ends with the text of ErrState gives no reason other than the job's state.
+	if err != nil && strings.HasSuffix(err.Error(), state.ErrState.Error()) {
+		return usererr.WithHint(client.Explain(err), fmt.Sprintf("run choir job show %s to see why; "+
+			"use choir job resume for a paused job, and choir job continue for a job that has ended",
+			c.Name))
+	}
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}

@@ -134,7 +134,7 @@ func newUpdateView(u *choirv1.JobUpdate) *updateView {
 
 func (v *updateView) printChanges(out io.Writer) {
 	for _, c := range v.Changes {
-		fmt.Fprintf(out, "  %s\n", format.OneLine(c.Key+": "+c.How))
+		fmt.Fprintf(out, "  %s\n", format.OneLine(c.Key+": "+format.ShortDurations(c.How)))
 	}
 }
 

@@ -45,7 +45,7 @@ func newServingView(s *choirv1.ServingSum) *servingView {
 
 // print shows the canary's live metrics next to those of the previous release.
 func (c *canaryView) print(t *cli.Terminal, r releaseView) error {
-	fmt.Fprintf(t.Out, "%d%% of the nodes get this release; the others keep release %d\n",
+	fmt.Fprintf(t.Out, "%d %% of the nodes get this release; the others keep release %d\n",
 		c.Percent, c.After)
 	if c.Own == nil {
 		return nil

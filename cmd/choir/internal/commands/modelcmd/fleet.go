@@ -24,7 +24,7 @@ func printFleet(w io.Writer, groups []*choirv1.UptakeGroup) error {
 	if len(groups) == 0 {
 		return nil
 	}
-	tab, verified := cli.NewTable("SERVES", "NODES", "AWAY", "NAMES", "REMARK"), false
+	tab, verified := cli.NewTable("SERVES", "NODES", "OFFLINE", "NAMES", "DETAILS"), false
 	for _, g := range groups {
 		tab.Add(rollout.Release(g.Uptake), g.Nodes, g.Away, rollout.Names(g),
 			rollout.ExplainState(g.Uptake))

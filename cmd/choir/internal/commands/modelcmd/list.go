@@ -45,7 +45,7 @@ func (r *releaseView) variants() string {
 		}
 	}
 	if r.Canary != nil {
-		published = append(published, fmt.Sprintf("(%d%% of the nodes)", r.Canary.Percent))
+		published = append(published, fmt.Sprintf("(%d %% of the nodes)", r.Canary.Percent))
 	}
 	return strings.Join(published, " ")
 }

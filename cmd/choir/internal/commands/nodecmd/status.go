@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/weight"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/oversight"
 	"choir.example/node"
 )
 
@@ -291,14 +292,15 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 	if p.Standing != nil && slices.ContainsFunc(p.Standing.Holds, isLost) {
 		fmt.Fprint(t.Out, "has spent an unknown epsilon")
 		if p.Epsilon > 0 {
-			fmt.Fprintf(t.Out, ", at least %.2f at delta %v", p.Epsilon, p.Delta)
+			fmt.Fprintf(t.Out, ", at least %s at delta %v", oversight.FormatEpsilon(p.Epsilon), p.Delta)
 		}
 	} else {
-		fmt.Fprintf(t.Out, "has spent epsilon %.2f at delta %v in %s", p.Epsilon, p.Delta,
-			format.Count(p.Jobs, "private job"))
+		fmt.Fprintf(t.Out, "has spent epsilon %s at delta %v in %s",
+			oversight.FormatEpsilon(p.Epsilon), p.Delta, format.Count(p.Jobs, "private job"))
 	}
 	if p.HonestPeers > 0 {
-		fmt.Fprintf(t.Out, ", or %.2f if its pinned peers are honest", p.HonestPeers)
+		fmt.Fprintf(t.Out, ", or %s if its pinned peers are honest",
+			oversight.FormatEpsilon(p.HonestPeers))
 	}
 	if p.Policy.Epsilon > 0 {
 		fmt.Fprintf(t.Out, "; its policy allows %v", p.Policy.Epsilon)
@@ -324,9 +326,9 @@ func printSpent(t *cli.Terminal, p *node.Spent) {
 	if d := p.Days; d != nil {
 		last := d.Periods[len(d.Periods)-1]
 		fmt.Fprintf(t.Out, "spending depends on the day on which a row arrived, and the value above is "+
-			"the maximum. Rows from %s have spent %.2f, and later rows start at %.2f; use -o json to list "+
+			"the maximum. Rows from %s have spent %s, and later rows start at %s; use -o json to list "+
 			"all days\n",
-			last.Last, last.Epsilon, d.NewRows)
+			last.Last, oversight.FormatEpsilon(last.Epsilon), oversight.FormatEpsilon(d.NewRows))
 	}
 	view.WarnIfWeak(t.Err, p.Epsilon, p.Delta)
 }

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 )
@@ -60,6 +62,11 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if err = c.send(ctx, s, name, &taken); !errors.Is(err, node.ErrUnknownPrediction) {
 			break
 		}
+	}
+	// The node's response contains only the text of the error.
+	if err != nil && strings.Contains(err.Error(), schemas.Quoted(c.Outcome)+" is not true or false") {
+		return usererr.WithHint(err, "give the outcome as true or false, even if your data files "+
+			"use other words for it")
 	}
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
@@ -200,7 +201,7 @@ func (p *prediction) print(w io.Writer, labels []string) {
 		number := func(i int) float64 { x, _ := o.Data[i].(float64); return x }
 		slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(number(b), number(a)) })
 		for _, i := range order[:min(len(order), maxLabelsShown)] {
-			fmt.Fprintf(w, "%.4f %s\n", number(i), labels[i])
+			fmt.Fprintf(w, "%s %s\n", format.Metric(number(i)), labels[i])
 		}
 	}
 }
@@ -209,6 +210,9 @@ func (p *prediction) print(w io.Writer, labels []string) {
 func (t *tensorView) text() string {
 	words := make([]string, len(t.Data))
 	for i, v := range t.Data {
+		if p, ok := v.(float64); ok && (t.Name == "probability" || t.Name == "probabilities") {
+			v = format.Metric(p)
+		}
 		if words[i] = fmt.Sprint(v); t.Name == "items" && strings.Contains(words[i], " ") {
 			words[i] = strconv.Quote(words[i])
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -81,11 +82,21 @@ func (c *erasuresCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, all)
 	}
 	err = tab.Print(t.Out, "no open erasure orders")
+	if slices.ContainsFunc(listed, awaitsResponse) {
+		fmt.Fprintln(t.Err, "A node confirms an erasure only after the waiting period in which its "+
+			"owner can cancel it.")
+	}
 	printAdvice(t, listed...)
 	if older > 0 {
 		fmt.Fprintln(t.Err, oversight.DescribeLegacyErasures(older))
 	}
 	return err
+}
+
+// awaitsResponse reports whether any current member has not yet responded to the order.
+func awaitsResponse(o oversight.Order) bool {
+	return slices.ContainsFunc(o.Outstanding,
+		func(n oversight.Outstanding) bool { return n.Outcome == "" && !n.Revoked })
 }
 
 // orderProgress combines an order's number and nodes with the confirmations that a coordinator

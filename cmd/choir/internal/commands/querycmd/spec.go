@@ -152,6 +152,10 @@ func addFilter(q *query.Question, schema *schemas.Schema, text string) error {
 			value = "true"
 		case "false", "no", "0":
 			value = "false"
+		default:
+			return usererr.Usage(fmt.Sprintf("--where: column %s is a boolean, and %.60q is not true "+
+				"or false", name, value),
+				fmt.Sprintf("use %[1]s=true or %[1]s=false, even if your data files use other words", name))
 		}
 	}
 	k := slices.IndexFunc(q.Where, func(f query.Filter) bool { return f.Column == name })

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/importlog"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -37,7 +38,8 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 		fmt.Fprintf(&b, "\n%s:\n", format.Count(len(o.Concerns), "alert"))
 	}
 	for _, c := range alerts {
-		fmt.Fprintf(&b, "%-9s %s\n%9s fix: %s\n", overview.Severity(c), c.Text, "", c.Cure)
+		fmt.Fprintf(&b, "%-9s %s\n%9s fix: %s\n", overview.Severity(c),
+			rejectionKinds.Replace(c.Text), "", c.Cure)
 	}
 	printMore(&b, len(o.Concerns)-len(alerts), "alert")
 	blind := slices.Clone(o.BlindSpots)
@@ -107,3 +109,7 @@ func formatMetric(f *choirv1.Figure) string {
 	}
 	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }
+
+// rejectionKinds explains the stored kinds of rejected imports that are unclear on their own.
+var rejectionKinds = strings.NewReplacer("was rejected ("+string(importlog.OtherColumns)+")",
+	"was rejected (a column is missing or unexpected)")

@@ -59,7 +59,8 @@ func printResult(w io.Writer, r *tryout.Result) error {
 	if len(r.Models) > 1 {
 		fmt.Fprintf(w, "best model on the validation rows: %s\n", r.Best)
 	}
-	fmt.Fprintf(w, "best result with local training only: %v\n", r.BestLocal)
+	fmt.Fprintf(w, "local training only, if each shop picks its best local model: %v\n",
+		r.BestLocal)
 	fmt.Fprintf(w, "baseline (%s): %v\n", r.BaselineDescription(), r.Baseline)
 	if note := r.SharedNote(); note != "" {
 		fmt.Fprintln(w, note)

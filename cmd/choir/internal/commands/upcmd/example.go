@@ -177,7 +177,9 @@ func (e *example) formatOutputs() string {
 		}
 		part := out.Name
 		for _, value := range out.Data[:min(len(out.Data), maxShown)] {
-			if x, is := value.(float64); is && math.Abs(x) < 1000 {
+			if x, is := value.(float64); is && out.Name == "probability" {
+				value = format.Metric(x)
+			} else if is && math.Abs(x) < 1000 {
 				value = strconv.FormatFloat(x, 'g', 4, 64)
 			}
 			part += fmt.Sprint(" ", value)

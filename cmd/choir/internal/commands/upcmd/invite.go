@@ -83,6 +83,9 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkNameUnused(ctx, f); err != nil {
+		return err
+	}
 	if inv.Token, err = newToken(ctx, f, c.Expiry); err != nil {
 		return err
 	}
@@ -94,6 +97,26 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	return c.printInstructions(t, out, inv)
+}
+
+// checkNameUnused returns an error if a node has ever enrolled under the invited name.
+func (c *InviteCommand) checkNameUnused(ctx context.Context, f *client.Federation) error {
+	nodes, err := f.Nodes(ctx)
+	if err != nil {
+		return client.Explain(err)
+	}
+	for _, n := range nodes {
+		if n.Name != c.Name {
+			continue
+		}
+		reason := "is already enrolled"
+		if n.Revoked {
+			reason = "was revoked or has left"
+		}
+		return usererr.WithHint(fmt.Errorf("node %s %s", n.Name, reason),
+			"node names cannot be reused, so choose another name, such as "+n.Name+"-2")
+	}
+	return nil
 }
 
 // openDeployment returns the running federation whose directory contains the working directory. It

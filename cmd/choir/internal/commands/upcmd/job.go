@@ -247,7 +247,7 @@ func (d *deployment) update(
 		d.printf("updated job %s; these changes apply from its next run:", to.Name)
 	}
 	for _, c := range reply.Update.GetChanges() {
-		d.printf("  %s", format.OneLine(c.Key+": "+c.How))
+		d.printf("  %s", format.OneLine(c.Key+": "+format.ShortDurations(c.How)))
 	}
 	// If the job update cannot take effect yet, the summary shows the reason instead of this hint.
 	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && d.canStartEarly() {
