@@ -27,20 +27,14 @@ func resolveNames(k *kong.Context) {
 		case *string:
 			if v.Tag.Get("identifier") != "or-file" ||
 				!strings.ContainsAny(*target, "./"+string(filepath.Separator)) {
-				*target = resolveName(*target)
+				*target = names.ResolveRelease(*target)
 			}
 		case *[]string:
 			for i, text := range *target {
-				(*target)[i] = resolveName(text)
+				(*target)[i] = names.ResolveRelease(text)
 			}
 		}
 	}
-}
-
-// resolveName resolves NAME or NAME@VERSION.
-func resolveName(text string) string {
-	name, _, _ := strings.Cut(text, "@")
-	return names.Resolve(name) + text[len(name):]
 }
 
 // showingNames returns a terminal that replaces internal identifiers with the display names that
@@ -60,8 +54,9 @@ func showingNames(k *kong.Context, t *cli.Terminal) *cli.Terminal {
 	forPrograms := slices.ContainsFunc(k.Flags(),
 		func(f *kong.Flag) bool { return f.Name == "output" && f.Target.String() != "table" })
 	if !forPrograms && isAny("try", "up", "invite", "join", "status", "node", "cluster", "job",
-		"model", "feedback", "privacy", "audit", "data import", "data list", "data drop", "data delete",
-		"data expire", "data repair", "data backup", "data restore") {
+		"model", "feedback", "privacy", "audit", "token show", "data import",
+		"data list", "data drop", "data delete", "data erase", "data lift", "data expire",
+		"data repair", "data backup", "data restore") {
 		shown.Out = cli.ShowNames(t.Out)
 	}
 	return &shown

@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/groups"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/timing"
 	"choir.example/model/task"
@@ -141,7 +142,7 @@ type incidentRow struct {
 }
 
 func (c *console) job(r *http.Request, s *state.State) (view, error) {
-	j, ok := s.Jobs[r.PathValue("job")]
+	j, ok := s.Jobs[names.Resolve(r.PathValue("job"))]
 	if !ok {
 		return view{}, errNotFound
 	}

@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -50,7 +51,7 @@ type tableRow struct {
 }
 
 func (c *console) node(r *http.Request, s *state.State) (view, error) {
-	ctx, name := r.Context(), r.PathValue("node")
+	ctx, name := r.Context(), names.Resolve(r.PathValue("node"))
 	member, ok := s.Nodes[name]
 	if !ok {
 		return view{}, errNotFound

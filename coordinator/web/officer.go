@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )
@@ -184,7 +185,7 @@ type periodsBody struct {
 }
 
 func periods(r *http.Request, s *state.State) (view, error) {
-	name := r.PathValue("node")
+	name := names.Resolve(r.PathValue("node"))
 	if _, ok := s.Nodes[name]; !ok {
 		return view{}, errNotFound
 	}

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -83,7 +84,7 @@ func newCanaryComparison(version uint64, c *choirv1.Canary) *canaryComparison {
 }
 
 func (c *console) release(r *http.Request, s *state.State) (view, error) {
-	model := r.PathValue("model")
+	model := names.Resolve(r.PathValue("model"))
 	version, err := strconv.ParseUint(r.PathValue("version"), 10, 64)
 	rel, ok := s.Release(model, version)
 	if err != nil || version == 0 || !ok {

@@ -525,3 +525,12 @@ func blank(t *testing.T, kind audit.Kind) audit.Record {
 	t.Fatalf("no empty record of %v", kind)
 	return nil
 }
+
+func TestURLsAcceptNames(t *testing.T) {
+	s, id := site(t), "u5317-u4eac"
+	s.state.Nodes[id], s.state.Jobs[id] = s.state.Nodes["n1"], s.state.Jobs["purchase"]
+	s.state.Releases[id] = s.state.Releases["shop"]
+	for _, target := range []string{"/nodes/北京", "/jobs/北京", "/releases/北京/1"} {
+		page(t, s, target)
+	}
+}

@@ -3,7 +3,6 @@ package setting
 import (
 	"fmt"
 	"regexp"
-	"unicode/utf8"
 )
 
 // namePattern matches valid names of nodes, coordinators, jobs and models. They are safe in file
@@ -13,13 +12,8 @@ var namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
 // CheckName returns an error if the name is not safe to use in file names and URLs.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
-		hint := ""
-		if len(name) != utf8.RuneCountInString(name) {
-			hint = "; if you mean an existing name with non-ASCII characters, use the identifier that -o " +
-				"json shows"
-		}
 		return fmt.Errorf("%q: expected 1 to 63 characters from a-z, 0-9, '.', '_' and '-', starting "+
-			"with a letter or digit%s", name, hint)
+			"with a letter or digit", name)
 	}
 	return nil
 }

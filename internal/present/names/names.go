@@ -34,9 +34,9 @@ var (
 	// likely a user's own identifier.
 	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
 	// word matches one word of a message. It treats a whole path, URL or KEY=VALUE pair as one
-	// word, so that Show leaves these unchanged. It also includes a preceding YAML key, so that
-	// configuration snippets keep their identifiers.
-	word     = regexp.MustCompile(`(\b(name|model|start): )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
+	// word, so that Show leaves these unchanged. It also includes a preceding "name: ", because the
+	// name in a schema file is used as written and is not resolved.
+	word     = regexp.MustCompile(`(\bname: )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
 	htmlPart = regexp.MustCompile(`(?s)<pre\b.*?</pre>|<[^>]*>|[^<]+`)
 )
 
@@ -98,6 +98,12 @@ func Resolve(text string) string {
 		return id
 	}
 	return text
+}
+
+// ResolveRelease is like Resolve for text of the form NAME or NAME@VERSION.
+func ResolveRelease(text string) string {
+	name, _, _ := strings.Cut(text, "@")
+	return Resolve(name) + text[len(name):]
 }
 
 // Display returns the name that an identifier encodes, or else the identifier. Resolve always maps

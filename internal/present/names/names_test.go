@@ -61,7 +61,7 @@ func TestShow(t *testing.T) {
 		t.Error(got)
 	}
 	for _, text := range []string{"nodes/" + id, `nodes\` + id, id + ".invite", "job=" + id,
-		"write model: " + id,
+		"write name: " + id,
 		"http://host/v2/models/" + id, "u1234", "u1001-u1002", "u202e-u5317", "u001b-u005b",
 		"u003c-u5317", "u3164-u5e97", "xn--", "xn--a", "xn--north-", names.ID("n\u043erth")} {
 		if got := names.Show(text); got != text {

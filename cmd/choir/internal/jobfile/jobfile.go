@@ -23,6 +23,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
@@ -114,6 +115,8 @@ func ReadContext(
 	if err != nil {
 		return nil, usererr.FileError("job file", withSectionHint(err))
 	}
+	j.Name, j.Model = names.Resolve(j.Name), names.Resolve(j.Model)
+	j.Start = names.ResolveRelease(j.Start)
 	j.Schema, j.Public = cmp.Or(given.Schema, j.Schema), cmp.Or(given.Public, j.Public)
 	if given.Adapt != nil {
 		given.Adapt(&j)

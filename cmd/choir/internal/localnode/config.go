@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/present/names"
 	"choir.example/internal/telemetry/scrape"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -124,6 +125,9 @@ func ReadConfig(path string) (File, error) {
 				&f.Policy.Peers)...)
 	}
 	f.Name = daemon.FromEnvironment("name", f.Name)
+	if err := f.resolveNames(); err != nil {
+		return f, daemon.LocateError(path, f, err)
+	}
 	if f.Name == "" {
 		host, err := os.Hostname()
 		if err != nil {
@@ -147,6 +151,27 @@ func ReadConfig(path string) (File, error) {
 	return f, daemon.LocateError(path, f,
 		cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(), f.checkTrainer(), f.checkKeep(),
 			f.Config().Validate()))
+}
+
+// resolveNames replaces the names of the node and of models with their identifiers. It does not
+// change the keys of keep_tables, because a schema may give its table any name.
+func (f *File) resolveNames() error {
+	f.Name = names.Resolve(f.Name)
+	for i, name := range f.Models {
+		f.Models[i] = names.Resolve(name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Trainer.Models)) {
+		id := names.Resolve(name)
+		if id == name {
+			continue
+		}
+		if _, ok := f.Trainer.Models[id]; ok {
+			return setting.Errorf("trainer", " lists the model %s twice; remove one entry", name)
+		}
+		f.Trainer.Models[id] = f.Trainer.Models[name]
+		delete(f.Trainer.Models, name)
+	}
+	return nil
 }
 
 // checkTrainer validates the trainer settings. Under the packaged systemd unit, the node must not

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/infer"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/names"
 )
 
 // Drafted is a schema that was inferred from a data file, with its YAML text and the format options
@@ -110,7 +111,11 @@ func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	if flags := readFlags(d.How); flags != "" {
 		w.line("", nil, "import the file with"+flags)
 	}
-	w.line("name: ", s.Name, "")
+	shownAs := ""
+	if shown := names.Display(s.Name); shown != s.Name {
+		shownAs = "the identifier of " + shown
+	}
+	w.line("name: ", s.Name, shownAs)
 	w.line("unit: ", s.Unit, "what one row represents, such as a visit")
 	w.line("label: ", s.Label, otherLabels(d.Labels))
 	if s.Grow {

@@ -99,6 +99,7 @@ func Encode(dir string, shops []Shop) ([]byte, error) {
 		if s.File, err = relativePath(dir, s.File); err != nil {
 			return nil, err
 		}
+		s.Name = names.Display(s.Name)
 		line, err := yamlfile.Inline(s)
 		if err != nil {
 			return nil, fmt.Errorf("write %s: %w", Name, err)

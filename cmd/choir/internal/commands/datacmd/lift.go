@@ -38,6 +38,11 @@ func (c *liftCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"node": name, "tombstone": tombstone})
 	}
-	_, err = fmt.Fprintf(t.Out, "node %s: %s\n", name, tombstoneText(tombstone))
+	rows := "rows without a timestamp"
+	if c.Earlier {
+		rows = "rows"
+	}
+	_, err = fmt.Fprintf(t.Out, "node %s lifted the block on this customer's %s\n%s\n", name,
+		rows, tombstoneText(tombstone))
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 )
 
@@ -117,8 +118,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if schema.Unit != "row" {
 		unit = "each row is one " + schema.Unit + "; "
 	}
-	fmt.Fprintf(t.Out, "schema %s: %sthe label is %s; digest %x\n", schema.Name, unit, schema.Label,
-		schema.Digest())
+	fmt.Fprintf(t.Out, "schema %s: %sthe label is %s; digest %x\n", names.Display(schema.Name),
+		unit, schema.Label, schema.Digest())
 	if schema.Grow {
 		fmt.Fprintln(t.Out, "grow: true; the table adds new categories and widens ranges as rows are "+
 			"imported")

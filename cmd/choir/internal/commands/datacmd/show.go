@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/node/store"
 )
 
@@ -45,15 +46,16 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return errors.Join(o.Err(), elsewhere)
 	}
-	fmt.Fprintf(t.Out, "node %s holds %s of this customer\n", name, format.Count(o.Count(), "row"))
+	messages := cli.ShowNames(t.Out) // the rows go to t.Out, because they must stay verbatim
+	fmt.Fprintf(messages, "node %s holds %s of this customer\n", name, format.Count(o.Count(), "row"))
 	for _, table := range o.Tables {
 		err = errors.Join(err, printOwned(t.Out, "table", table))
 	}
 	for _, model := range o.Predictions {
 		err = errors.Join(err, printOwned(t.Out, "stored predictions of model", model))
 	}
-	printLimits(t.Out, o, c.Node)
-	printTrainedModels(t.Out, name, o)
+	printLimits(messages, o, c.Node)
+	printTrainedModels(messages, name, o)
 	return errors.Join(err, o.Err(), elsewhere)
 }
 
@@ -62,7 +64,7 @@ func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 	if rows.Count == 0 {
 		return nil
 	}
-	fmt.Fprintf(w, "\n%s %s: %s", what, rows.Name, format.Count(rows.Count, "row"))
+	fmt.Fprintf(w, "\n%s %s: %s", what, names.Display(rows.Name), format.Count(rows.Count, "row"))
 	if len(rows.Hashed) > 0 {
 		fmt.Fprintf(w, "; stored only as hashes: %s", strings.Join(rows.Hashed, ", "))
 	}

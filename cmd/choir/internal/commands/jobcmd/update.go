@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -53,7 +54,8 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if file.Spec.Name != c.Name {
 		return usererr.WithHint(fmt.Errorf("%s defines job %s, not %s", c.File, file.Spec.Name,
-			c.Name), "set name: "+c.Name+" in the file, or start a new job with choir job submit")
+			c.Name), "set name: "+names.Display(c.Name)+
+			" in the file, or start a new job with choir job submit")
 	}
 	f, err := c.Open(t)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/names"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -49,7 +50,7 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	path := c.To
 	if path == "" {
-		path = fmt.Sprintf("%s-v%d-%s.safetensors", r.Model, r.Version, v.Name)
+		path = fmt.Sprintf("%s-v%d-%s.safetensors", names.Display(r.Model), r.Version, v.Name)
 	}
 	if err := cli.WriteNew(path, body, c.Force); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/predict"
@@ -61,7 +62,8 @@ func (c *Command) predictFromFile(t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, response)
 	}
 	response.print(t.Out, release.Labels)
-	_, err = fmt.Fprintf(t.Out, "model %s, %s, from %s\n", release.Name, release.Variant, c.Name)
+	_, err = fmt.Fprintf(t.Out, "model %s, %s, from %s\n", names.Display(release.Name),
+		release.Variant, c.Name)
 	return err
 }
 

@@ -214,7 +214,7 @@ func writeFiles(out rowsfile.Output, chain *rowsfile.SharedDraft, r *tryout.Resu
 	}
 	files := []string{shopsfile.Schema, shopsfile.Job, reportFile, shopsfile.Name}
 	undo := out.Rollback(files...)
-	job := r.BestModel.JobFile(shopsfile.ModelName(r.Label), shopsfile.Schema)
+	job := r.BestModel.JobFile(names.Display(shopsfile.ModelName(r.Label)), shopsfile.Schema)
 	for i, body := range [][]byte{chain.Text, job, names.ShowHTML(report.Bytes()), shops} {
 		if err := out.WriteIfChanged(files[i], body); err != nil {
 			undo()

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/coordinator"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
@@ -49,6 +50,10 @@ func (d *deployment) writeCoordinatorConfig() error {
 		if len(known.Addresses) == 1 {
 			address = known.Addresses[0]
 		}
+	} else if cli.Exists(d.folder.RootKey()) { // an existing federation keeps its name
+		if root, unreadable := d.readRoot(); unreadable == nil {
+			cluster = root.Certificate().Subject.CommonName
+		}
 	}
 	if err != nil {
 		return err
@@ -61,6 +66,9 @@ func (d *deployment) writeCoordinatorConfig() error {
 // names.
 func clusterName(folder string) string {
 	const limit = 40
+	if text := strings.ReplaceAll(folder, "_", "-"); names.Resolve(text) != text {
+		return names.ID(text)
+	}
 	name := strings.Join(regexp.MustCompile(`[a-z0-9]+`).FindAllString(strings.ToLower(folder), -1),
 		"-")
 	return cmp.Or(strings.TrimRight(name[:min(len(name), limit)], "-"), "chain")

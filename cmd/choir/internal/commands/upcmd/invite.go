@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/dialects"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -66,7 +67,7 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			c.Expiry),
 			"")
 	}
-	out := cmp.Or(c.Out, c.Name+".invite")
+	out := cmp.Or(c.Out, names.Display(c.Name)+".invite")
 	if _, err := readInvitation(out); err != nil && cli.Exists(out) {
 		return usererr.WithHint(fmt.Errorf("%s already exists and is not an invitation", out),
 			"choose another file with --out")
@@ -161,11 +162,11 @@ func (c *InviteCommand) newInvitation(
 					"such as "+s.Name+"-2; see docs/how-to/grow.md")
 		}
 	}
-	names := d.shopNames()
-	like := cmp.Or(c.Like, d.firstRunningShop(ctx), names[0])
-	if !slices.Contains(names, like) {
+	shops := d.shopNames()
+	like := cmp.Or(c.Like, d.firstRunningShop(ctx), shops[0])
+	if !slices.Contains(shops, like) {
 		return inv, usererr.Usage(fmt.Sprintf("--like: there is no shop %q", like),
-			usererr.Suggest(like, names))
+			usererr.Suggest(like, shops))
 	}
 	table, err := d.tableOf(ctx, like)
 	if err != nil {

@@ -129,7 +129,7 @@ func (m *member) start(ctx context.Context, version cli.Version) error {
 	}
 	m.progress.printf("node %s is enrolled", m.Name)
 	started := make(chan struct{})
-	deps.Observe = m.observer(started)
+	deps.Observe = m.observer(started, deps.Now)
 	n, err := openNode(m.configPath(), &m.config, deps, m.t.Err)
 	if err != nil {
 		return err

@@ -2,13 +2,17 @@ package upcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/codes"
 
@@ -16,17 +20,41 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
 	"choir.example/node"
+	"choir.example/privacy/seal"
 )
 
 // joinLogFile is the node's log in the directory of choir join.
 const joinLogFile = "node.log"
 
+// roundLineInterval is the minimum time between two lines about the rounds of one job.
+const roundLineInterval = 10 * time.Second
+
 // progress prints the steps of choir join. It is safe for concurrent use.
 type progress struct {
-	w io.Writer
+	w       io.Writer
+	revoked atomic.Bool // true once the node has reported that it is revoked
 
-	mu   sync.Mutex // guards last and w
-	last string
+	mu        sync.Mutex // guards w and the fields below
+	last      string
+	lastRound map[string]time.Time // when a round was last printed, by job name
+}
+
+// printRound prints a job's first round, and then at most one round per roundLineInterval.
+func (p *progress) printRound(job string, round uint64, now time.Time) {
+	p.mu.Lock()
+	maps.DeleteFunc(p.lastRound,
+		func(_ string, at time.Time) bool { return now.Sub(at) >= roundLineInterval })
+	_, recent := p.lastRound[job]
+	if !recent {
+		if p.lastRound == nil {
+			p.lastRound = map[string]time.Time{}
+		}
+		p.lastRound[job] = now
+	}
+	p.mu.Unlock()
+	if !recent {
+		p.printf("job %s, round %d: sending this node's update", job, round)
+	}
 }
 
 // printf prints a line unless it repeats the previous line, as it would after a retry.
@@ -54,14 +82,14 @@ func (m *member) openLog() (*slog.Logger, error) {
 
 // observer returns callbacks that print the node's progress. The started channel is closed once the
 // node is running.
-func (m *member) observer(started chan<- struct{}) node.Observer {
+func (m *member) observer(started chan<- struct{}, now func() time.Time) node.Observer {
 	return node.Observer{
 		Started: func() {
 			m.progress.printf("node %s is running; waiting for a job", m.Name)
 			close(started)
 		},
 		Sending: func(job string, round uint64, _ uint32, _ []byte) {
-			m.progress.printf("job %s, round %d: sending this node's update", job, round)
+			m.progress.printRound(job, round, now())
 		},
 		Released: func(model string, version uint64, _ string) {
 			at := ""
@@ -101,8 +129,14 @@ func (h warningHandler) Handle(_ context.Context, r slog.Record) error {
 		switch {
 		case isError:
 			cause = ": " + err.Error()
+			if errors.Is(err, seal.ErrRevoked) {
+				h.progress.revoked.Store(true)
+			}
 			if own := hintOf(err); own != "" {
 				hint = own
+			} else if h.progress.revoked.Load() &&
+				(errors.Is(err, seal.ErrRevoked) || rpc.HasCode(err, codes.Unavailable)) {
+				hint = "this node is revoked; to rejoin, ask the operator for an invitation with another name"
 			} else if rpc.HasCode(err, codes.Unavailable) {
 				hint = "check that choir up is running and that this machine can reach its --address"
 			}

@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/present/names"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	"choir.example/node"
@@ -42,7 +43,8 @@ func writeNodeConfig(path, by, name, dir string) error {
 	if err != nil {
 		return err
 	}
-	return seal.WriteFile(path, fmt.Appendf(nil, nodeConfigTemplate, by, name, dir, address))
+	return seal.WriteFile(path,
+		fmt.Appendf(nil, nodeConfigTemplate, by, names.Display(name), dir, address))
 }
 
 // openNode opens a node and its HTTP port. If the port is in use, it picks a free one and saves it

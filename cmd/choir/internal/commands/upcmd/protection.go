@@ -12,6 +12,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -156,7 +157,7 @@ func (d *deployment) invalidProtectionError() error {
 }
 
 func (d *deployment) newJobKeys() string {
-	return fmt.Sprintf("name: %s-private and model: %s", d.jobOnDisk.Name, d.model)
+	return fmt.Sprintf("name: %s-private and model: %s", names.Display(d.jobOnDisk.Name), d.model)
 }
 
 func (d *deployment) revertHint() string {
