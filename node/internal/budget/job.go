@@ -24,14 +24,16 @@ type Job struct {
 	Policy   policy.Rules // the node owner's policy
 }
 
-// AccountKey returns the key of a job's account in the ledger. Jobs whose noised statistics or
-// privacy costs differ have different keys.
+// AccountKey returns the key under which the ledger records a job's spending. The key consists of
+// the job's name and the digests of its algorithm and schema, because changing either can change
+// the job's statistics or its privacy cost.
 func AccountKey(job *choirv1.JobSpec) string {
 	return fmt.Sprintf("%s %x %x", job.Name, sha256.Sum256(job.Algorithm), sha256.Sum256(job.Schema))
 }
 
-// account returns a job's account, and whether the ledger contains it. If the rows were restored
-// from a lost machine, the account includes that machine's rounds as recorded in the audit log.
+// account returns the ledger's record of what a job has spent, and reports whether that record
+// exists. If the node's rows were restored from a lost machine, the result also includes the rounds
+// that the audit log shows for that machine.
 func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	a, entered = b.Jobs[AccountKey(j.Spec)]
 	if logged, ok := b.Succession.Logged[j.Spec.Name]; ok {
@@ -40,11 +42,14 @@ func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	return a, entered
 }
 
-// charges returns a job's one-time charge and the charge for one training round on the given day.
+// charges returns the two privacy costs of a job on the given day: the one-time cost of its noised
+// statistics (entry), and the cost of one training round.
 func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	entry.price, round.price = costs(j.Policy, j.Privacy)
 	a, entered := l.current().account(j)
-	runs, rounds := j.Declared.Runs(j.Spec) // runs that can use the same row, and rounds per run
+	// runs is the maximum number of the job's runs that can read the same row, and rounds is the
+	// number of training rounds in each run.
+	runs, rounds := j.Declared.Runs(j.Spec)
 	round.remaining = round.price.times(max(int64(runs)*int64(rounds)-a.Rounds, 0))
 	if !entered {
 		round.remaining = round.remaining.add(entry.price)
@@ -65,7 +70,8 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 	if !entered {
 		_, round := l.charges(j, today)
 		round.price = round.remaining
-		// check tomorrow: only future days are charged for every run
+		// A recurring job with a window reads older rows in only some of its runs. Rows that arrive
+		// tomorrow incur the job's full cost, so check the budget of those rows.
 		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 {
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
@@ -89,7 +95,9 @@ func (l *Ledger) Enter(
 		return a.NoisedStats, false, nil
 	}
 	c, _ := l.charges(j, day)
-	if j.Privacy.Window > 0 { // Admit may have checked a different range of days
+	// The job's window moves every day, so it may now cover other days than when Admit accepted the
+	// job. Check the budget again.
+	if j.Privacy.Window > 0 {
 		if l.current().Succession.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
 			return a.NoisedStats, false, errEnteredElsewhere
 		}
@@ -113,9 +121,11 @@ func (l *Ledger) Enter(
 const windowHint = "the node resumes when the days whose budget is exhausted have left the " +
 	"job's window"
 
-// CheckRound returns an error if another round on the given day would exceed the node owner's
-// epsilon or the job's epsilon. If the job has no window and the node has not started it yet,
-// CheckRound does nothing; Admit checks such a job.
+// CheckRound returns an error if training another round on the given day would exceed the epsilon
+// of the node's policy or of the job.
+//
+// It skips the check for a job without a window that the node has not started yet, because Admit
+// checks the whole cost of such a job.
 func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	p := j.Privacy
 	a, entered := l.current().account(j)

@@ -10,13 +10,15 @@ import (
 // new account in the ledger. The old and new accounts charge the same rows, so the job's epsilon
 // applies to their sum.
 
-// paidIn returns the most that any one of the given days has been charged for a job, which must
-// have a window. The results are the number of charges for noised statistics (entries) and the
-// number for training rounds. Both are summed over all of the job's accounts.
+// paidIn returns how often a job with a window has spent privacy budget on the rows of the given
+// days. It counts the charges for noised statistics (entries) and for training rounds separately,
+// and returns the highest count of any single day. The counts include the charges made before the
+// job was updated.
 func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 	var entered, trained dp.Counts
 	for key, a := range b.Jobs {
-		if strings.HasPrefix(key, j.Spec.Name+" ") { // see AccountKey
+		// Each key starts with the job's name and a space; see AccountKey.
+		if strings.HasPrefix(key, j.Spec.Name+" ") {
 			entered, trained = addCounts(entered, a.entered(j.Privacy.Window)), addCounts(trained, a.Days)
 		}
 	}
@@ -24,8 +26,9 @@ func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 		b.Succession.Logged[j.Spec.Name].Days.Most(days))
 }
 
-// entered returns how often each day was charged for the account's noised statistics. Older ledgers
-// do not record this, so the window of the first training round is assumed.
+// entered returns how often the rows of each day were charged for the job's noised statistics.
+// Ledgers from older versions of choir do not record this. For such a ledger, entered assumes one
+// charge for each day that the job's first training round read.
 func (a JobAccount) entered(window int) dp.Counts {
 	if a.Units == 0 || !a.Entered.IsZero() {
 		return a.Entered

@@ -1,15 +1,17 @@
 // Package budget implements a node's privacy ledger, which records how much differential privacy
-// budget the node's rows have spent. The ledger does not trust the coordinators: the node computes
-// each cost itself, and records the charge before any result leaves the node. OpenLedger is the
-// entry point.
+// budget has been spent on the node's rows. The ledger does not trust the coordinators: the node
+// computes each cost itself, and records the charge before any result leaves the node. OpenLedger
+// is the entry point.
 //
-// A Succession moves the ledger together with the rows, so that restoring a backup never refunds
-// budget. Each backup contains a copy of the ledger, and a restore keeps the higher spending of
-// that copy and the node's own ledger. However, the old machine may have spent more since the
-// backup, and may still be running. A restore therefore also places a hold, which treats the budget
-// of the restored rows as exhausted. The hold is lifted only when the coordinators accept a claim
-// that this node succeeds the old one. A claim is based on the old node's signed final ledger or,
-// if the node owner trusts it, on the audit log.
+// Restoring a backup must never refund budget, so a Succession moves the ledger together with the
+// rows. Each backup contains a copy of the ledger. A restore compares that copy with the node's own
+// ledger and keeps the higher spending.
+//
+// However, the old machine may have spent more since the backup, and may still be running. A
+// restore therefore also places a hold, which treats the budget of the restored rows as exhausted.
+// To lift the hold, the node sends the coordinators a claim, which is a request to be recorded as
+// the old node's successor. The claim takes the old node's spending from its signed final ledger
+// or, if the node owner agrees, from the audit log.
 package budget
 
 import (
@@ -39,26 +41,31 @@ type Ledger struct {
 	AnsweredQueries func() []string
 
 	file           sealedfile.Mirrored
-	successionCopy sealedfile.Mirrored // see successionFile
+	successionCopy sealedfile.Mirrored // backup of the ledger; see successionFile
 	write          func(state any) error
-	changing       sync.Mutex // held from reading the state until the new state is saved
-	mu             sync.Mutex // guards state
-	state          ledgerState
+	// changing serialises updates to the ledger. It is locked from reading the old state until the
+	// new state has been saved.
+	changing sync.Mutex
+	mu       sync.Mutex // guards state
+	state    ledgerState
 }
 
 // ledgerState is the content of the ledger file.
 type ledgerState struct {
-	Spent dp.Price `json:"spent"` // worst case: no peer is trusted
-	// Honest is like Spent but assumes that pinned peers are honest. It is zero as long as it
-	// equals Spent.
+	// Spent is the privacy cost charged to all rows, assuming the worst case that no other node
+	// adds its share of the noise.
+	Spent dp.Price `json:"spent"`
+	// Honest is like Spent, but assumes that pinned peers add their share of the noise. If that
+	// gives the same cost as Spent, Honest is stored as zero.
 	Honest dp.Price `json:"honest,omitzero"`
-	// Days and HonestDays hold the spending of individual days, in addition to Spent and Honest.
-	// Their Base fields are unused.
+	// Days and HonestDays record the cost of jobs with a window, which is charged only to the rows
+	// of particular days. They add to Spent and Honest respectively. Their Base fields are unused.
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
-	Jobs       map[string]JobAccount `json:"jobs"` // by AccountKey
-	// Unprotected lists the jobs that received updates without noise. The ledger keeps its own list
-	// because the node's journal of sent updates drops old entries. See also queryPrefix.
+	Jobs       map[string]JobAccount `json:"jobs"` // each job's spending, keyed by AccountKey
+	// Unprotected lists the jobs to which the node has sent updates without noise. Queries are
+	// listed with queryPrefix before their name. The node's journal of sent updates drops old
+	// entries, so the ledger keeps this list itself.
 	Unprotected []string        `json:"unprotected,omitempty"`
 	Succession  SuccessionState `json:"estate,omitzero"`
 }
@@ -118,7 +125,9 @@ func (l *Ledger) pay(c charge, key string, a JobAccount) error {
 		next.Jobs, next.Unprotected = map[string]JobAccount{}, l.unprotected()
 		maps.Copy(next.Jobs, old.Jobs)
 		next.Jobs[key] = a
-		return next, old.checkPayable(c.days) // a restore or retirement may have happened during training
+		// Check again that the node may still spend budget. While the round was training, the node
+		// may have retired or restored a backup.
+		return next, old.checkPayable(c.days)
 	})
 }
 
@@ -140,7 +149,9 @@ func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 	return nil
 }
 
-// checkPayable returns an error if a Hold covers any of the days, or if the node has retired.
+// checkPayable returns an error if the node may not spend privacy budget on the rows of the given
+// days. This is the case if the node has retired, or if its past spending on those rows is
+// uncertain (see Hold).
 func (b ledgerState) checkPayable(days dp.Window) error {
 	if text, public := b.Succession.RefusalReason(days); text != "" {
 		return &refusal.Error{Text: text, Public: public}
@@ -148,13 +159,15 @@ func (b ledgerState) checkPayable(days dp.Window) error {
 	return nil
 }
 
-// errEnteredElsewhere prevents a job's noised statistics from being drawn a second time, after
-// another machine with the same rows has drawn them.
+// errEnteredElsewhere is returned if the node's rows were restored from a machine that has already
+// computed the job's noised statistics. Computing them a second time would reveal more about the
+// rows.
 var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 
-// checkJoinable returns an error if the node cannot participate in a job on any day. It ignores
-// holds (see Hold) for a job with a window, because the window may cover only days after those on
-// hold.
+// checkJoinable returns an error if a retirement, a restore or a lost ledger prevents the node from
+// joining a private job. A restore blocks only the budget of the rows up to a certain day (see
+// Hold). A job with a window may read only newer rows, so for such a job only retirement is checked
+// here.
 func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) error {
 	switch {
 	case p.Window > 0 && b.Succession.Successor == "":
@@ -168,8 +181,8 @@ func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) e
 // Read returns a snapshot of the whole ledger. The caller must not modify its maps and slices.
 func (l *Ledger) Read() Snapshot { return l.snapshot(l.current()) }
 
-// Change calls edit on a snapshot of the ledger and saves the result, unless edit fails. The change
-// is atomic with respect to charges.
+// Change calls edit on a snapshot of the ledger and saves the result, unless edit fails. No job can
+// spend budget while the change is in progress.
 func (l *Ledger) Change(edit func(*Snapshot) error) error {
 	return l.save(func(old ledgerState) (ledgerState, error) {
 		p := l.snapshot(old)

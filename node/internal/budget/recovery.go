@@ -13,8 +13,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// successionFile holds a copy of the ledger as of the last restore, claim or retirement. The audit
-// log may have no record of those events, so the log alone could not replace a lost ledger.
+// successionFile is the name of a file that holds a copy of the ledger. The copy is updated when
+// the node restores rows, takes over another node's spending, or retires. The audit log may have no
+// record of these events, so the file is needed to rebuild a lost ledger.
 const successionFile = "estate"
 
 // OpenLedger reads the ledger in dir, falling back to its spare copy. If both are lost, the
@@ -36,7 +37,8 @@ func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
 	return l, nil
 }
 
-// repairSuccessionFile recreates a missing or damaged succession file from the intact ledger.
+// repairSuccessionFile recreates the ledger's backup copy (see successionFile) from the intact
+// ledger, if that copy is missing or damaged.
 func (l *Ledger) repairSuccessionFile() {
 	_, intact, err := l.successionCopy.Read()
 	if !intact && l.saveSuccessionFile(l.state) == nil && err != nil {
@@ -44,8 +46,8 @@ func (l *Ledger) repairSuccessionFile() {
 	}
 }
 
-// saveSuccessionFile writes the succession file. It does nothing if the node has never restored
-// rows or retired.
+// saveSuccessionFile writes the ledger's backup copy (see successionFile). It does nothing if the
+// node has never restored rows or retired.
 func (l *Ledger) saveSuccessionFile(s ledgerState) error {
 	e := s.Succession
 	if e.Successor == "" && len(e.Lifted)+len(e.Foreign) == 0 && !l.successionCopy.Exists() &&
@@ -62,10 +64,13 @@ func (l *Ledger) DisableMirror() error {
 	return l.file.RemoveSpare()
 }
 
-// HoldIfLost rebuilds a lost ledger from the succession file. It then places a Hold in the node's
-// own name, so that the budget counts as spent until TrustLog lifts the hold. It does nothing if
-// the ledger is intact. Set hasPaid if the node is known to have had a ledger, so that a missing
-// file counts as lost.
+// HoldIfLost handles a lost ledger, and does nothing if the ledger is intact. It rebuilds as much
+// as it can from the copy in successionFile. The node's recent spending is still unknown, so it
+// also adds a Hold, which blocks private jobs until the node owner accepts the audit log's record
+// (see TrustLog).
+//
+// Set hasPaid if the node is known to have spent privacy budget. A missing ledger file is then
+// treated as lost rather than as empty.
 func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, hasPaid bool) {
 	unnamed := func(h Hold) bool { return h.Lost && h.Key == nil }
 	if !slices.ContainsFunc(l.state.Succession.Holds, unnamed) && (!hasPaid || l.file.Exists()) {
@@ -73,18 +78,23 @@ func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, ha
 	}
 	var s ledgerState
 	e := &s.Succession
-	if l.successionCopy.ReadJSON(&s) != nil { // treat the rows as if restored from an unknown node
+	// If the ledger's backup copy is unreadable too, the origin of the rows is unknown. Block their
+	// budget as if they had been restored from an unknown node.
+	if l.successionCopy.ReadJSON(&s) != nil {
 		e.Holds = []Hold{{Until: today}}
 	}
-	// The audit log does not record what rows spent in another federation, so it cannot be used to
-	// lift the holds on those rows.
+	// Some rows may have come from another federation, whose jobs do not appear in this
+	// federation's audit log. The log cannot show what those rows have spent, so block their budget
+	// again.
 	for _, h := range e.Foreign {
 		e.put(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Refused: "these rows came from another " +
 			"federation, and the audit log does not show what they spent there"})
 	}
 	e.put(Hold{Node: node, Key: key, Until: today, Lost: true})
 	l.state = s
-	_ = l.write(l.state) // if this fails, the next start detects the loss again
+	// A write error is harmless here, because the node then detects the lost ledger again at its
+	// next start.
+	_ = l.write(l.state)
 }
 
 // Loss returns an error if the node has lost its ledger and so does not know what it has spent.

@@ -13,11 +13,14 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Snapshot is the full content of a node's ledger, in the form that backups contain. Changes
-// replace its maps and slices rather than modify them in place.
+// Snapshot is the full content of a node's ledger, in the form that backups contain. Its maps and
+// slices are shared, so code that changes a Snapshot must replace them rather than modify them in
+// place.
 type Snapshot struct {
-	Alone       dp.Account            `json:"alone"`  // worst case: no peer is trusted
-	Honest      dp.Account            `json:"honest"` // assuming that pinned peers are honest
+	// Alone is the spending in the worst case, in which no other node adds its share of the noise.
+	Alone dp.Account `json:"alone"`
+	// Honest is the spending assuming that pinned peers add their share of the noise.
+	Honest      dp.Account            `json:"honest"`
 	Jobs        map[string]JobAccount `json:"jobs,omitempty"`
 	Unprotected []string              `json:"unprotected,omitempty"`
 	Succession  SuccessionState       `json:"estate"`
@@ -27,55 +30,76 @@ type Snapshot struct {
 type JobAccount struct {
 	protect.NoisedStats
 	Model string `json:"model"`
-	// User is the job's user column. It is empty if the job protects individual rows, and for jobs
-	// from before protocol version 3.
+	// User is the column that identifies users in a job with user-level privacy. It is empty if the
+	// job protects individual rows, and for jobs from before protocol version 3.
 	User   string `json:"user,omitempty"`
 	Rounds int64  `json:"rounds,omitempty"` // number of training rounds charged
-	// Days counts the training rounds charged to each day, for a job with a window.
-	Days    dp.Counts `json:"days,omitzero"`
-	Entered dp.Counts `json:"entered,omitzero"` // like Days, for noised statistics
+	// Days is used for jobs with a window. For each day, it counts the training rounds that have
+	// read the rows of that day.
+	Days dp.Counts `json:"days,omitzero"`
+	// Entered counts, for each day, how often the rows of that day were used to compute noised
+	// statistics.
+	Entered dp.Counts `json:"entered,omitzero"`
 }
 
 // SuccessionState is the part of a ledger that tracks restores and retirement.
 type SuccessionState struct {
-	Serial uint64 `json:"serial,omitempty"` // incremented on each change, to detect older copies
+	// Serial is incremented whenever the ledger changes, so that an outdated copy of the ledger can
+	// be detected.
+	Serial uint64 `json:"serial,omitempty"`
 	Holds  []Hold `json:"holds,omitempty"`
-	// former holds; the nodes that they name can no longer spend budget
+	// Lifted lists the holds that have ended because this node took over the old node's spending.
+	// Those old nodes can no longer spend budget, so restoring their backups again needs no new
+	// Hold.
 	Lifted []Hold `json:"lifted,omitempty"`
-	// Foreign lists the holds on rows that came from another federation. They were lifted even
-	// though this federation's audit log has no record of their node.
+	// Foreign lists the holds that were lifted because the rows came from another federation. This
+	// federation's audit log does not show what those rows have spent, so the holds are reinstated
+	// if the ledger is lost.
 	Foreign []Hold `json:"foreign,omitempty"`
-	// Entered lists the jobs that used the rows according to the audit log. Only the old machine
-	// had the noised row counts of these jobs.
+	// Entered lists the private jobs that, according to the audit log, used the rows before they
+	// were restored to this node. This node does not have the noised row counts of those jobs,
+	// because only the old machine stored them.
 	Entered []string `json:"entered,omitempty"`
 	// Logged maps job names to what the rows have spent in each job according to the audit log.
 	Logged map[string]protect.Spent `json:"logged,omitempty"`
 
-	Successor string `json:"successor,omitempty"` // set once the node has retired
+	// Successor is the node that takes over this node's ledger. It is empty unless this node has
+	// retired.
+	Successor string `json:"successor,omitempty"`
 	RetiredMS int64  `json:"retired_ms,omitempty"`
 }
 
-// A Hold treats the budget of all days up to and including Until as exhausted, because another
-// machine may have spent more on those days' rows than this ledger records.
+// A Hold blocks private jobs from using rows whose privacy spending is uncertain. For example,
+// after rows are restored from a backup, the old machine may have spent more than the backup's
+// ledger shows. The Hold treats the budget as exhausted for all rows that arrived on or before the
+// day Until.
 type Hold struct {
-	Node  string `json:"node,omitempty"` // Node and Key are empty if the backup had no ledger
+	// Node and Key identify the node that had the rows before. They are empty if the backup
+	// contained no ledger.
+	Node  string `json:"node,omitempty"`
 	Key   []byte `json:"key,omitempty"`
 	Until dp.Day `json:"until"`
-	// Quiet is true if neither machine has a privacy policy and the backup records no private job.
-	// Such a hold is lifted automatically if the audit log shows no private job either.
+	// Quiet is true if no privacy budget appears to be at stake: neither the old nor the new
+	// machine has a privacy policy, and the backup records no private job. If the audit log shows
+	// no private job either, the Hold is lifted automatically.
 	Quiet bool `json:"quiet,omitempty"`
-	// Kept is true if the node named in the hold left the federation and kept its rows in this same
-	// directory. The ledger is then complete, and the audit log only needs to record which node has
-	// the rows now.
+	// Kept is true if the previous node left the federation and kept its rows and ledger in this
+	// same directory. No spending is missing from the ledger in that case. The Hold lasts only
+	// until the coordinators have recorded which node has the rows now.
 	Kept bool `json:"kept,omitempty"`
-	// Lost is true if the node's ledger was lost. The hold then also covers the days after Until.
-	Lost    bool   `json:"lost,omitempty"`
-	Claim   []byte `json:"claim,omitempty"`   // encoded audit.Succeeded, to send to the coordinators
-	Refused string `json:"refused,omitempty"` // why the last claim was rejected
+	// Lost is true if the node's ledger was lost. The Hold then blocks all rows, including those
+	// that arrive after Until.
+	Lost bool `json:"lost,omitempty"`
+	// Claim is the request that asks the coordinators to record this node as the old node's
+	// successor, which lifts the Hold. It is an encoded audit.Succeeded.
+	Claim []byte `json:"claim,omitempty"`
+	// Refused is the reason why the last request to lift the Hold was rejected.
+	Refused string `json:"refused,omitempty"`
 }
 
-// RefusalReason explains why the given days cannot be charged. The first result is for the node
-// owner, and the second is for the coordinators. It returns "" and nil if the days can be charged.
+// RefusalReason explains why the node may not spend privacy budget on the rows of the given days.
+// The first result is for the node owner, and the second is for the coordinators. It returns "" and
+// nil if spending is allowed.
 func (e SuccessionState) RefusalReason(days dp.Window) (text string, public *reasons.Reason) {
 	if e.Successor != "" {
 		return fmt.Sprintf("this node has transferred its privacy ledger to %s, so it declines all "+
@@ -94,20 +118,22 @@ func (e SuccessionState) RefusalReason(days dp.Window) (text string, public *rea
 	return "", nil
 }
 
-// HasProtectedRows reports whether any hold is on rows that were covered by a privacy policy or
+// HasProtectedRows reports whether the node has restored rows that are still blocked by a Hold and
+// that need privacy protection. Rows need protection if they were covered by a privacy policy or
 // used in a private job.
 func (e SuccessionState) HasProtectedRows() bool {
 	return slices.ContainsFunc(e.Holds, func(h Hold) bool { return !h.Quiet })
 }
 
-// findHold returns the index of the hold for the given node key, or -1 if there is none.
+// findHold returns the index of the Hold whose node has the given public key, or -1 if there is
+// none.
 func findHold(holds []Hold, key []byte) int {
 	return slices.IndexFunc(holds, func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// hold adds h to the holds, unless the node that h names is known to be unable to spend more
-// budget. If a hold for the same node exists, the two are merged and the node owner's claim is
-// kept.
+// hold adds a Hold for rows that came from another node. It does nothing if this node has already
+// taken over that node's spending. If there is already a Hold for the same node, the two are
+// merged, and any pending request to lift it is kept.
 func (e *SuccessionState) hold(h Hold) {
 	if h.Key != nil && findHold(e.Lifted, h.Key) >= 0 {
 		return
@@ -129,9 +155,9 @@ func withoutHold(holds []Hold, key []byte) []Hold {
 	return slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// mergeMax raises each count in b to at least its value in another ledger of the same rows. A row
-// that is in only one of the ledgers was charged only there, so the maximum is an upper bound for
-// every row.
+// mergeMax merges another ledger of the same rows into b, keeping the higher value of each count.
+// The result is an upper bound on every row's spending, because a row that only one ledger covers
+// was charged only in that ledger.
 func (b *Snapshot) mergeMax(to Snapshot) {
 	b.Alone, b.Honest = b.Alone.Max(to.Alone), b.Honest.Max(to.Honest)
 	jobs := map[string]JobAccount{}
@@ -157,8 +183,8 @@ func (b *Snapshot) mergeMax(to Snapshot) {
 	}
 }
 
-// covers reports whether b could have developed from the earlier snapshot, that is, whether its
-// serial number and its spending are at least as high.
+// covers reports whether b is at least as up to date as an earlier snapshot of the same ledger.
+// This requires that neither its serial number nor its spending is lower.
 func (b Snapshot) covers(earlier Snapshot) bool {
 	same := func(a, e dp.Account) bool { return reflect.DeepEqual(a.Max(e), a.Max(a)) }
 	return b.Succession.Serial >= earlier.Succession.Serial && same(b.Alone, earlier.Alone) &&

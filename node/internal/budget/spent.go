@@ -15,21 +15,21 @@ type Spent struct {
 	Delta   float64       `json:"delta"`
 	Jobs    int           `json:"jobs"`
 	Policy  policy.Policy `json:"policy"`
-	// Unprotected and OtherUnit count the jobs that Epsilon does not cover. Unprotected counts the
-	// non-private jobs that the node has a record of. OtherUnit concerns the unit of privacy (row
-	// or user) that the policy names: it counts the private jobs that are not known to protect that
-	// unit.
+	// Unprotected and OtherUnit count the jobs that Epsilon does not cover. Unprotected is the
+	// number of non-private jobs that the node is known to have participated in. OtherUnit is the
+	// number of private jobs that may protect a different unit than the policy requires, such as
+	// single rows instead of users.
 	Unprotected int `json:"unprotected_jobs"`
 	OtherUnit   int `json:"other_unit_jobs"`
-	// Queries counts the exact queries that the node has a record of responding to. Epsilon does
-	// not cover them.
+	// Queries is the number of queries to which the node is known to have responded without noise.
+	// Epsilon does not cover them.
 	Queries int `json:"queries,omitempty"`
 	// HonestPeers is the epsilon assuming that pinned peers are honest. It is set only if the node
 	// owner has agreed to rely on those peers' noise and the result is lower than Epsilon.
 	// Otherwise it is 0.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
-	// Days is nil unless a job had a window. If Days is set, Epsilon is the highest epsilon of any
-	// day.
+	// Days breaks down the spending by the day on which rows arrived. It is nil unless a job had a
+	// window. If Days is set, Epsilon is the highest epsilon of any day.
 	Days *SpentDays `json:"days,omitempty"`
 	// Standing is nil unless the node has restored another node's rows or has retired.
 	Standing *Standing `json:"standing,omitempty"`
@@ -37,20 +37,22 @@ type Spent struct {
 
 // SpentDays breaks down the spent budget by the day on which rows first reached the node.
 type SpentDays struct {
-	Periods []SpentPeriod `json:"periods"`             // oldest first; never empty
-	NewRows float64       `json:"epsilon_of_new_rows"` // cost of the jobs without a window
+	Periods []SpentPeriod `json:"periods"` // oldest first; never empty
+	// NewRows is the epsilon that even newly arriving rows start with. It is the cost of the jobs
+	// without a window, which are charged to all rows.
+	NewRows float64 `json:"epsilon_of_new_rows"`
 }
 
-// SpentPeriod is the epsilon spent by each row whose key first reached the node within a range of
-// UTC days.
+// SpentPeriod is the epsilon spent on each row that first reached the node within a range of UTC
+// days. Rows are identified by their key, so importing a row again does not change its day.
 type SpentPeriod struct {
 	First   string  `json:"first_day"` // such as 2026-12-31
 	Last    string  `json:"last_day"`
 	Epsilon float64 `json:"epsilon"`
 }
 
-// Spent summarises the ledger for the node owner. It returns nil if the node has been in no private
-// job and its policy has no settings other than those for secure aggregation.
+// Spent summarises the ledger for the node owner. It returns nil if there is nothing to report: the
+// node has been in no private job, and its policy is empty or only configures secure aggregation.
 func (l *Ledger) Spent(p policy.Rules) *Spent {
 	b := l.current()
 	noise := p
@@ -91,14 +93,15 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 func (b ledgerState) countJobs() int {
 	names := slices.Clone(b.Succession.Entered)
 	for key := range b.Jobs {
-		name, _, _ := strings.Cut(key, " ") // see AccountKey
+		// Each key starts with the job's name and a space; see AccountKey.
+		name, _, _ := strings.Cut(key, " ")
 		names = append(names, name)
 	}
 	return len(union(names, nil))
 }
 
-// queryPrefix marks queries in the list of unprotected jobs. It cannot be confused with a job name,
-// because job names contain no spaces.
+// queryPrefix is put before the name of a query in the ledger's list of jobs that received updates
+// without noise. Job names contain no spaces, so the result cannot be confused with a job name.
 const queryPrefix = "query "
 
 // unprotected returns the jobs to which the node has sent updates without noise.

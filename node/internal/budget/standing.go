@@ -13,21 +13,30 @@ type Standing struct {
 	Holds     []Held   `json:"holds,omitempty"`
 }
 
-// Held describes a hold: the budget of the rows up to LastDay counts as spent, because the rows
-// were restored from a backup.
+// Held describes a Hold for status reports. The rows up to LastDay were restored from a backup, so
+// their privacy budget is treated as exhausted until their actual spending is known.
 type Held struct {
 	From string `json:"from,omitempty"` // the node that made the backup; empty if unknown
-	// Own is true if this node made the backup itself, but its ledger was older than the backup.
-	Own     bool   `json:"own,omitempty"`
-	Lost    bool   `json:"lost,omitempty"` // the ledger was lost, so later days are also held
-	LastDay string `json:"last_day"`       // such as 2026-12-31; earlier days are also held
-	// Claim is the basis of the claim that awaits the coordinators' decision: final, log or
-	// unspent. It is empty if there is no claim.
-	Claim   string `json:"claim,omitempty"`
-	Refused string `json:"refused,omitempty"` // why the last claim was rejected
+	// Own is true if the node restored its own backup, and that backup had a newer ledger than the
+	// node. The node's ledger may then be missing some spending.
+	Own bool `json:"own,omitempty"`
+	// Lost is true if the node's ledger was lost. The budget of rows that arrive after LastDay is
+	// then blocked too.
+	Lost bool `json:"lost,omitempty"`
+	// LastDay is a date such as 2026-12-31. The budget is blocked for all rows that arrived on or
+	// before it.
+	LastDay string `json:"last_day"`
+	// Claim is set while the node is asking the coordinators to unblock the budget. It names the
+	// evidence for the old node's spending: "final" (its signed final ledger), "log" (the audit
+	// log) or "unspent" (it spent nothing).
+	Claim string `json:"claim,omitempty"`
+	// Refused is the reason why the last request to unblock the budget was rejected.
+	Refused string `json:"refused,omitempty"`
 }
 
-// Standing returns the node's holds and successions. It returns nil if there are none.
+// Standing reports how restores and retirement have affected the node's privacy budget: which rows
+// are blocked, whose spending the node has inherited, and who succeeds it. It returns nil if there
+// is nothing to report.
 func (k *Succession) Standing() *Standing {
 	e := k.Read().Succession
 	if e.Successor == "" && len(e.Holds)+len(e.Lifted) == 0 {

@@ -12,17 +12,21 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// A statement is an exported ledger, either in a backup or as the final ledger of a retired node.
-// Its encoding is statementMagic, then the JSON, then the signed succession record if the node has
-// retired.
+// A statement is an exported ledger. It is either part of a backup or the final ledger of a retired
+// node. Its encoding is statementMagic followed by JSON. A final ledger ends with a signed record
+// that names the node's successor.
 type statement struct {
-	Node    string   `json:"node"`
-	Key     []byte   `json:"key"`
-	Day     dp.Day   `json:"day"`
-	Guarded bool     `json:"guarded"` // the node had a policy, or rows that were in a private job
+	Node string `json:"node"`
+	Key  []byte `json:"key"`
+	Day  dp.Day `json:"day"`
+	// Guarded is true if the node had a privacy policy, or if its rows had been used in a private
+	// job.
+	Guarded bool     `json:"guarded"`
 	Ledger  Snapshot `json:"books"`
 
-	final *audit.Succeeded // the signature has not been verified yet
+	// final is the signed record that names a retired node's successor, or nil if the node has not
+	// retired. Decoding does not verify its signature; checkFinal does.
+	final *audit.Succeeded
 }
 
 const statementMagic = "choir ledger 1\n"
@@ -66,7 +70,8 @@ func decodeStatement(b []byte) (s statement, err error) {
 	return s, nil
 }
 
-// decodeClaim decodes a succession record. It returns nil if b is anything else.
+// decodeClaim decodes an audit record which states that one node succeeds another. It returns nil
+// if b is not such a record.
 func decodeClaim(b []byte) *audit.Succeeded {
 	record, _ := audit.Decode(b)
 	r, _ := record.(*audit.Succeeded)

@@ -22,10 +22,12 @@ type Succession struct {
 	Now           func() time.Time
 
 	Read func() Snapshot
-	// Change calls edit on the ledger and saves the result, unless edit fails. The change must be
-	// atomic with respect to charges.
+	// Change calls edit on the ledger and saves the result, unless edit fails. It must prevent jobs
+	// from spending budget while the change is in progress.
 	Change func(edit func(*Snapshot) error) error
-	Wake   chan struct{} // signals a new claim; has capacity 1, or is nil if the node is not running
+	// Wake notifies Run that there may be a new request to send to the coordinators. It has
+	// capacity 1, or is nil if the node is not running.
+	Wake chan struct{}
 }
 
 func (k *Succession) public() []byte { return k.Key.Public().(ed25519.PublicKey) }
@@ -50,7 +52,9 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 		switch e := &b.Succession; {
 		case successor == "" || successor == k.Node:
 			return errors.New("the successor must have a name that differs from this node's")
-		case e.loss() != nil: // otherwise the successor would accept an empty ledger as final
+		// A node that has lost its ledger must not retire. Its successor would accept the
+		// incomplete ledger as the full record of what the rows have spent.
+		case e.loss() != nil:
 			return e.loss()
 		case e.Successor == "":
 			e.Successor, e.RetiredMS = successor, k.Now().UnixMilli()
@@ -67,7 +71,9 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 	return k.Export()
 }
 
-// CheckKeep returns an error if the rows cannot be kept in the directory for a later node.
+// CheckKeep is used when a node wants to leave its federation but keep its rows. It returns an
+// error if the node has retired, because the privacy budget of the rows then belongs to its
+// successor.
 func (k *Succession) CheckKeep() error {
 	if successor := k.Read().Succession.Successor; successor != "" {
 		return fmt.Errorf("this node has transferred the privacy budget of its rows to %s; move the "+
@@ -77,16 +83,19 @@ func (k *Succession) CheckKeep() error {
 	return nil
 }
 
-// Keep hands the ledger over to the next node that enrols in this directory, which will succeed
-// this node. This node cannot spend budget afterwards.
+// Keep is called when a node leaves its federation but keeps its rows. It passes the ledger on to
+// the next node that enrols in this directory. This node cannot spend budget afterwards.
 func (k *Succession) Keep() error {
 	return k.Change(func(b *Snapshot) error {
 		e := &b.Succession
 		e.Holds = slices.Clone(e.Holds)
-		for i := range e.Holds { // a claim names the successor, so the next node must make new claims
+		// Discard the pending requests to unblock restored rows. They name this node as the
+		// successor, so the next node in this directory must make its own.
+		for i := range e.Holds {
 			e.Holds[i].Claim, e.Holds[i].Refused = nil, ""
 		}
-		// If there is already a hold in this node's own name, the ledger may be an old copy.
+		// An existing Hold that names this node means that the ledger may be lost or outdated. In
+		// that case, do not pass the ledger on as complete (Hold.Kept).
 		own := findHold(e.Holds, k.public())
 		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.isProtected(*b),
 			Kept: own < 0 || e.Holds[own].Kept})
@@ -94,9 +103,9 @@ func (k *Succession) Keep() error {
 	})
 }
 
-// Inherit merges the ledger of a backup into the node's ledger, and places a hold if the backup's
-// rows may have spent more. Call it before restoring the rows. exported is nil if the backup has no
-// ledger.
+// Inherit merges the ledger of a backup into the node's ledger. If more budget may have been spent
+// since the backup was made, it also blocks the budget of the rows with a Hold. Call it before
+// restoring the rows. exported is nil if the backup has no ledger.
 func (k *Succession) Inherit(exported []byte) (err error) {
 	var s statement
 	if exported != nil {
@@ -128,8 +137,8 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 	})
 }
 
-// takeOver raises the spending in b to at least that of another node's ledger, and copies that
-// ledger's open holds.
+// takeOver merges another node's ledger into b, keeping the higher spending. Rows whose budget is
+// blocked by a Hold in that ledger stay blocked.
 func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
 	b.mergeMax(theirs)
 	for _, h := range theirs.Succession.Foreign {
@@ -142,8 +151,8 @@ func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
 	}
 }
 
-// claim attaches a claim to the hold for the given node key, if there is such a hold. Run sends the
-// claim later.
+// claim prepares a request for the coordinators to lift a Hold. It stores the request r in the Hold
+// whose node has the given key, and Run sends it later. It does nothing if there is no such Hold.
 func (k *Succession) claim(b *Snapshot, key []byte, r *audit.Succeeded) {
 	if i := findHold(b.Succession.Holds, key); i >= 0 {
 		h := b.Succession.Holds[i]
@@ -163,7 +172,8 @@ func (k *Succession) TakeFinal(final []byte) error {
 			key := s.Key
 			if findHold(b.Succession.Holds, key) < 0 && findHold(b.Succession.Lifted, key) < 0 {
 				key = nil
-				// fall back to the hold for a backup of an unknown node
+				// No restored backup is known to come from this node. The final ledger is still
+				// accepted if a backup of unknown origin was restored.
 				if findHold(b.Succession.Holds, nil) < 0 {
 					return fmt.Errorf("this node has not restored any backup that was made with the key of "+
 						"node %.64q",
@@ -181,9 +191,9 @@ func (k *Succession) TakeFinal(final []byte) error {
 	return nil
 }
 
-// TrustLog makes claims that accept the audit log's record of what the restored rows have spent.
-// The argument names the node whose hold is claimed; if it is empty, all holds are claimed. The
-// name is required if a backup does not record which node made it.
+// TrustLog asks the coordinators to unblock the budget of restored rows, and accepts the audit
+// log's record of what those rows have spent. The from argument names the node that the rows came
+// from; empty means all nodes. The name is required if a backup does not record which node made it.
 func (k *Succession) TrustLog(from string) error {
 	return k.change(func(b *Snapshot) error {
 		holds := b.Succession.Holds
@@ -208,7 +218,8 @@ func (k *Succession) TrustLog(from string) error {
 	})
 }
 
-// change calls the Change field, and also wakes Run in case the edit has added a claim.
+// change edits the ledger through k.Change. It then wakes Run, because the edit may have added a
+// request that must be sent to the coordinators.
 func (k *Succession) change(edit func(*Snapshot) error) error {
 	err := k.Change(edit)
 	select {

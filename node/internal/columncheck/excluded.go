@@ -50,8 +50,8 @@ func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
 	return l
 }
 
-// add counts one row of the table. An excluded row is attributed only to the columns that cause its
-// exclusion.
+// add counts one row of the table. If the job's schema excludes the whole row, only the columns
+// that cause the exclusion are counted, and any other mismatches in the row are ignored.
 func (l *exclusionCounter) add(row schemas.Row) {
 	if len(l.mismatches) == 0 {
 		return
@@ -75,7 +75,8 @@ func (l *exclusionCounter) add(row schemas.Row) {
 
 // present counts the values that are neither missing nor padding.
 func (d columnMismatch) present(values []float64) (n int) {
-	if d.kind == schemas.Text { // a text is either present or missing, however it is encoded
+	// A text is encoded as several numbers but counts as one value, so check only the first number.
+	if d.kind == schemas.Text {
 		values = values[:min(len(values), 1)]
 	}
 	for _, x := range values {

@@ -16,11 +16,12 @@ type Findings struct {
 	Job   string `json:"job"`
 	Table string `json:"table"`
 	Rows  int64  `json:"rows"` // number of training and validation rows
-	// LeftOutRows is the number of rows that the job's schema excludes because of their label or a
-	// required value.
+	// LeftOutRows is the number of rows that the job cannot use, because its schema does not accept
+	// their label or one of their required values.
 	LeftOutRows int64              `json:"left_out_rows,omitempty"`
 	LeftOut     []schemafit.Column `json:"left_out,omitempty"`
-	// Odd lists the columns whose magnitude differs greatly from the rest of the federation.
+	// Odd lists the columns whose values are much larger or smaller on this node than in the rest
+	// of the federation.
 	Odd []schemafit.Outlier `json:"odd,omitempty"`
 	// Told is true if the columns in Odd are reported to the coordinators.
 	Told bool `json:"told,omitempty"`

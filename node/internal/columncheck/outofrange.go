@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// RangeCounter counts values that are outside the range of a job's statistics: values that the
-// statistics never observed, or that a model built on them cannot distinguish.
+// RangeCounter counts values that are outside the range of a job's column statistics. Examples are
+// a category that did not occur when the statistics were computed, and a number far above those
+// that did.
 type RangeCounter struct {
 	counts *review.ColumnCounts
 	checks []rangeCheck
@@ -19,8 +20,10 @@ type rangeCheck struct {
 	count     *int64
 	offset    int
 	low, high float64 // numbers outside [low, high] are out of range
-	unseen    []bool  // per category, true if never observed; nil for numeric columns
-	missing   bool    // whether a missing value is out of range
+	// unseen is true for each category that did not occur in the statistics. It is nil for numeric
+	// columns.
+	unseen  []bool
+	missing bool // whether a missing value is out of range
 }
 
 // NewRangeCounter returns a RangeCounter that adds to counts. counts must have one entry per column
@@ -48,8 +51,9 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 			k.low, k.high = math.Inf(1), math.Inf(-1)
 		case seen.Quantiles != nil:
 			past = k.byQuantiles(c, seen)
-			// Piecewise-linear inputs can represent a missing value only if the statistics observed
-			// one.
+			// With piecewise-linear input encoding, the model can represent a missing value only if
+			// the column had missing values when the statistics were computed. Otherwise, a missing
+			// value is out of range.
 			k.missing = schema.Inputs() == schemas.InputsPiecewise && seen.Values == stats.Rows()
 		default:
 			past = k.byDeviations(c, seen)
@@ -60,10 +64,11 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 	return b
 }
 
-// byCategories marks the categories that were never observed as out of range. It returns the number
-// of categories that occurred exactly once. This estimates how many of the observed values would
-// count as new if the statistics had been computed without them (Good, 1953, The population
-// frequencies of species).
+// byCategories marks the categories that do not occur in the statistics as out of range.
+//
+// It returns the number of categories that occurred exactly once. This is the Good-Turing estimate
+// of how many values with unseen categories to expect in a new sample of the same size (Good, 1953,
+// The population frequencies of species).
 func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	for _, share := range seen.Shares {
 		rows := math.Round(share * float64(seen.Values))
@@ -75,17 +80,22 @@ func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	return past
 }
 
-// byQuantiles sets the range from the first and last quantile edges. It returns an upper bound on
-// how many of the values behind the statistics lie outside that range.
+// byQuantiles sets a column's expected range to run from its first to its last quantile. Some of
+// the values from which the statistics were computed lie outside this range too. It returns an
+// upper bound on their number.
 func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const (
-		rounding = 0x1p-18 // relative error of an edge, which may be rounded below its true value
-		// belowFirst bounds the fraction of the first bin that lies below the first edge.
-		// Piecewise-linear inputs leave at most a sixteenth of that bin below the edge.
+		// rounding is the maximum relative error of a stored quantile, which may be rounded below
+		// its true value.
+		rounding = 0x1p-18
+		// belowFirst is an upper bound on the share of values below the first quantile, as a
+		// fraction of one quantile bin. With piecewise-linear inputs, the actual share is at most a
+		// sixteenth of a bin.
 		belowFirst = 1. / 8
 	)
 	first, last := seen.Quantiles[0], seen.Quantiles[len(seen.Quantiles)-1]
-	// in a narrow range, edges are stored relative to the minimum
+	// slack returns the possible rounding error of a quantile. If the column's range is narrow,
+	// quantiles are stored relative to its minimum, so the error depends on the width of the range.
 	slack := func(edge float64) float64 {
 		return rounding * min(math.Abs(edge), 1024*(c.Max-c.Min))
 	}
@@ -94,9 +104,9 @@ func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past flo
 	return (below + last.Above) * float64(seen.Values)
 }
 
-// byDeviations sets the range to five standard deviations around the mean. It returns an upper
-// bound, from Chebyshev's inequality, on how many of the values behind the statistics lie outside
-// that range.
+// byDeviations sets a column's expected range to five standard deviations around the mean. Some of
+// the values from which the statistics were computed may lie outside this range too. It returns an
+// upper bound on their number, from Chebyshev's inequality.
 func (k *rangeCheck) byDeviations(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const deviations = 5
 	reach := deviations * math.Sqrt(seen.Variance+seen.Blur)

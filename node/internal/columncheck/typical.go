@@ -59,10 +59,13 @@ func roundMagnitude(size float64) float64 {
 	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
 }
 
-// medians returns lower and upper bounds on the median magnitude, computed from quantiles. A value
-// between two quantile edges counts as the smaller edge for the lower bound, and as the larger edge
-// for the upper bound. The bounds use the 45th and 55th percentiles instead of the 50th. Then, if
-// the rows are split evenly between two units (such as euros and cents), neither half is flagged.
+// medians uses a column's quantiles to compute lower and upper bounds on the median magnitude of
+// its values. A value between two quantiles is rounded down for the lower bound, and up for the
+// upper bound.
+//
+// The bounds use the 45th and 55th percentiles instead of the 50th. If half of the rows are in
+// euros and half in cents, the bounds therefore include both, and neither half is reported as
+// unusual.
 func medians(seen schemas.Seen) validate.TypicalRange {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
@@ -96,7 +99,8 @@ func medians(seen schemas.Seen) validate.TypicalRange {
 	return validate.TypicalRange{Min: quantile(small, .45), Max: quantile(large, .55)}
 }
 
-// moments holds sums over a column's values. If the column's minimum is 0, n excludes the zeros.
+// moments holds the count, sum and sum of squares of a column's values. If the column's minimum is
+// 0, the count n excludes the zeros.
 type moments struct{ n, sum, squares float64 }
 
 func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
@@ -108,9 +112,10 @@ func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
 	return m
 }
 
-// without subtracts this node's moments (own) from m to get those of the other nodes. ok is false
-// if the other nodes have too few values. It is also false if the result shows that m does not
-// include this node's values, for example because the node's sums arrived too late.
+// without subtracts this node's moments (own) from the federation's moments (m), which gives the
+// moments of the other nodes. ok is false if the other nodes have too few values. It is also false
+// if the result is impossible, which means that m never included this node's values, for example
+// because its update arrived too late.
 func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool) {
 	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
 	return rest, rest.n >= minValues &&
@@ -120,8 +125,9 @@ func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool)
 // skew estimates the ratio of the mean to the median, assuming that the values are log-normal.
 func (m moments) skew() float64 { return math.Sqrt(max(1, m.squares*m.n/(m.sum*m.sum))) }
 
-// lowerBound returns a lower bound on the median magnitude. It returns 0 if the values are so
-// skewed that the mean could be due to a minority of much larger values in a different unit.
+// lowerBound returns a lower bound on the median magnitude of a column's values. It returns 0 if
+// the values are highly skewed. The mean is then unreliable, because a few rows in another unit,
+// such as cents, could dominate it.
 func (m moments) lowerBound(c *schemas.Column) float64 {
 	if m.n < minValues || !(m.skew() <= math.Sqrt(3)) {
 		return 0
@@ -129,11 +135,13 @@ func (m moments) lowerBound(c *schemas.Column) float64 {
 	return untransformed(c, math.Abs(m.sum)/m.n) / (m.skew() * m.skew())
 }
 
-// upperBound returns an approximate upper bound on the median magnitude. It divides the mean by the
-// estimated skew. A single outlier can cause arbitrary skew, so this divisor is capped.
+// upperBound returns an approximate upper bound on the median magnitude of a column's values. It
+// divides the mean by the estimated skew. A single outlier can cause arbitrary skew, so this
+// divisor is capped.
 //
-// The cap is higher if this node's mean is so far above the other nodes' that higher prices cannot
-// explain it. In that case the skew comes from a second node that uses the same unit as this one.
+// The cap is raised if this node's mean (from own) is at least 13 times the mean of m. Such a gap
+// suggests that this node uses another unit, such as cents. The skew of m is then assumed to come
+// from a second node with that unit.
 func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) float64 {
 	mean, counted := math.Abs(m.sum)/m.n, 2.
 	if own.n >= minValues/2 && own.sum/own.n >= 13*mean {
@@ -142,7 +150,9 @@ func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) f
 	switch {
 	case m.n < minValues:
 		return 0
-	case c.Min < 0: // the mean is unusable: signs cancel out, and zeros are not excluded from n
+	// The column can be negative, so its mean does not indicate its magnitude: signs cancel out,
+	// and n includes the zeros. Use the root mean square instead.
+	case c.Min < 0:
 		return math.Sqrt(max(m.squares/m.n, 0) + seen.Blur)
 	case mean < 2*seen.Grain:
 		return 0
@@ -150,8 +160,9 @@ func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) f
 	return untransformed(c, mean) / min(m.skew(), counted)
 }
 
-// noisedBounds bounds the median magnitude using differentially private statistics. It allows for
-// noise equivalent to 100 rows at the ends of the column's range.
+// noisedBounds returns bounds on the median magnitude of a column from differentially private
+// statistics. To allow for the noise, it widens the bounds by the effect that 100 rows with extreme
+// values could have.
 func noisedBounds(c *schemas.Column, seen schemas.Seen) validate.TypicalRange {
 	const rows = 100
 	m := momentsOf(c, seen)

@@ -8,17 +8,20 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// A job's later statistics may cover only a few days of rows. A single node that uses a different
-// unit, such as cents, can dominate such statistics. New statistics therefore do not simply replace
-// the typical range. They widen it only as far as the other nodes' values have also moved, and
-// never narrow it to exclude values that were once typical.
+// A node detects a wrong unit by comparing its values with the range that is typical for the
+// federation. That range comes from a job's statistics, which may be recomputed from only a few
+// days of rows. One node that uses a different unit, such as cents, can dominate such statistics.
+// New statistics therefore do not simply replace the range. They widen it only as far as the other
+// nodes' values have moved, and they never narrow it so much that this node's previously typical
+// values fall outside it.
 
 // typicalBounds is the range of magnitudes that a node considers typical for a column.
 type typicalBounds struct {
 	validate.TypicalRange
 	// Floor and Ceiling limit how far new statistics can narrow the range: Max stays above Floor,
-	// and Min stays below Ceiling. The node has valid rows of about those magnitudes. Both are 0
-	// until the node has contributed enough rows to the statistics.
+	// and Min stays below Ceiling. They are derived from this node's own values, so that rows that
+	// were once typical are not reported later. Both are 0 until the node has contributed enough
+	// rows to the statistics.
 	Floor, Ceiling float64 `json:",omitempty"`
 }
 
@@ -49,7 +52,7 @@ func updateBounds(
 			u = typicalBounds{TypicalRange: now[c.Name]}
 		}
 		if mine > 0 {
-			const room = 4 // factor that allows for the spread of the node's values
+			const room = 4 // The node's values may be this many times larger or smaller than their mean.
 			u.Floor = max(u.Floor, min(mine/room, cmp.Or(u.Max, math.Inf(1))))
 			u.Ceiling = min(cmp.Or(u.Ceiling, math.Inf(1)), max(mine*room, u.Min))
 		}

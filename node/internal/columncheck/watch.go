@@ -47,29 +47,40 @@ type Watch struct {
 	log           *slog.Logger
 	file          sealedfile.File
 
-	running   atomic.Bool // true while Run is active and scans the large tables
-	requested atomic.Bool // findings were requested, so Run scans even if the node is paused
+	// running is true while Run is active. Findings then leaves the scanning of large tables to
+	// Run.
+	running atomic.Bool
+	// requested is true if a caller has asked for findings since the last scan. Run then scans the
+	// tables even if the node is paused.
+	requested atomic.Bool
 
 	mu   sync.Mutex // guards the fields below, and each job's findings
 	jobs []*trackedJob
-	sent map[string][]int64 // the node's own sums per job, kept until the statistics arrive
+	// sent holds the sums that this node sent in each job's statistics round. They are kept until
+	// the federation's statistics arrive, and are then subtracted from them.
+	sent map[string][]int64
 }
 
-// trackedJob is a job with one version of its statistics.
+// trackedJob holds the state of the column checks for one job. If the job's statistics are
+// recomputed, each version of them gets its own trackedJob.
 type trackedJob struct {
 	Job, Model string
 	Plain      bool
 	Digest     [32]byte // digest of the schema and the statistics
 	Schema     json.RawMessage
 	Usual      map[string]typicalBounds `json:",omitempty"`
-	OddSince   map[string]uint32        `json:",omitempty"` // per column, the day it was first flagged
-	// when the node learned that the job had ended
+	// OddSince holds, for each column with an unusual magnitude, the day on which this was first
+	// detected.
+	OddSince map[string]uint32 `json:",omitempty"`
+	// Ended is when the node learned that the job had ended. It is zero until then.
 	Ended time.Time `json:",omitzero"`
 
 	schema *schemas.Schema
 	found  Findings
 
-	scanning sync.Mutex   // held during a scan; lock it before Watch.mu; guards the fields below
+	// scanning is locked while the job's table is scanned, and guards the fields below. Lock it
+	// before Watch.mu.
+	scanning sync.Mutex
 	table    *store.Store // the table that was last scanned
 	revision uint64
 	next     time.Time // earliest time of the next scan
@@ -77,17 +88,18 @@ type trackedJob struct {
 
 const (
 	stateFile = "columns"
-	// maxVersions is the number of versions of a model's statistics that are kept. A job reverts to
-	// earlier statistics after an unsuccessful trial.
+	// maxVersions is how many versions of the column statistics are remembered for each model.
+	// Older versions are needed because a job reverts to its earlier statistics after an
+	// unsuccessful trial.
 	maxVersions   = 3
 	maxJobs       = 64
 	maxReported   = 16
 	checkInterval = 5 * time.Second
-	// idlePerScan is the ratio of waiting time to scanning time for a table that changes
-	// continuously.
+	// idlePerScan limits the time spent on rescanning a table that changes continuously. After a
+	// slow scan, the Watch waits about this many times as long as the scan took.
 	idlePerScan = 100
-	// smallTableValues is the size of the largest table, in values, that is scanned synchronously
-	// for a round or a status request.
+	// smallTableValues is the maximum number of values in a table that is scanned immediately,
+	// while a round or a status request waits. Larger tables are scanned in the background.
 	smallTableValues = 200_000
 	// retentionAfterEnd is how long a job is still tracked after it ends, so that its findings are
 	// available while users inspect its results.
@@ -132,8 +144,9 @@ func (w *Watch) RecordSums(job string, sums []int64) {
 	w.sent[job] = slices.Clone(sums)
 }
 
-// Follow records job as the latest job of its model. If the statistics are new and the table is
-// small, it scans the table immediately. stats is nil if the job has no statistics yet.
+// Follow starts checking the node's rows against a job, which replaces any earlier job for the same
+// model. If the job's statistics are new and the table is small, it scans the table immediately.
+// stats is nil if the job has no statistics yet.
 func (w *Watch) Follow(ctx context.Context, job Job, stats *schemas.Statistics) {
 	if j := w.follow(job, stats); j != nil && w.isSmall(j) {
 		w.refresh(ctx, j)
@@ -163,14 +176,16 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 		old := w.jobs[at]
 		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
 		return nil
-	// the job reverted to earlier statistics, so keep the current bounds
+	// The job has reverted to statistics that it used before, as it does after an unsuccessful
+	// trial. Keep the columns' current typical ranges.
 	case at >= 0 && w.jobs[at].Job == j.Job:
 		j.Digest = w.jobs[at].Digest
 		w.jobs = slices.Delete(w.jobs, at, at+1)
-	case at >= 0: // the job inherited the statistics of another job
+	case at >= 0: // The job reuses the statistics of another job, so copy that job's typical ranges.
 		j.Usual = w.jobs[at].Usual
 	case stats != nil:
-		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if the node sent no sums
+		// own is nil if this node did not contribute to the statistics.
+		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job])
 		j.Usual = updateBounds(j.Usual, stats, own, job.Private)
 		delete(w.sent, j.Job)
 	}
@@ -184,7 +199,8 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 	return j
 }
 
-// save writes the jobs after one has changed. w.mu must be held.
+// save writes all tracked jobs to disk. The job argument names the job that changed, for logging.
+// w.mu must be held.
 func (w *Watch) save(job string) {
 	if err := w.file.WriteJSON(w.jobs); err != nil {
 		w.log.Warn("cannot save the column checks for a job", "job", job, "error", err)
@@ -203,7 +219,8 @@ func (w *Watch) Running() (jobs []string) {
 	return jobs
 }
 
-// End marks a job as ended. The mark is cleared if the node receives another task for the job.
+// End records that a job has ended. If the node later receives another task for the job, the job is
+// treated as running again.
 func (w *Watch) End(job string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -265,7 +282,9 @@ func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
 			found, err = j.inspect(ctx, rows)
 		}
 		j.table, j.next = table, time.Now().Add(delayAfterScan(time.Since(began)))
-		if err != nil { // not logged: the status reports damage, and after an erasure the next scan works
+		// A failed scan is not logged. The node's status already reports damaged storage, and a
+		// scan that an erasure interrupted succeeds the next time.
+		if err != nil {
 			if ctx.Err() == nil && rows.Err() == nil {
 				j.revision = rows.Revision()
 			} else {
@@ -319,12 +338,13 @@ func (w *Watch) Run(ctx context.Context, paused func() bool) {
 				w.refresh(ctx, j)
 			}
 		}
-		_ = pause.For(ctx, checkInterval) // the loop condition handles cancellation
+		_ = pause.For(ctx, checkInterval) // If ctx is cancelled, the loop condition ends the loop.
 	}
 }
 
-// Findings returns the mismatches for each job. It first rescans the tables that have changed,
-// except that large tables are left to Run if Run is active.
+// Findings returns the mismatches between the node's rows and each job. It first rescans the tables
+// that have changed. If Run is active, large tables are rescanned in the background instead, so
+// their findings may be out of date.
 func (w *Watch) Findings(ctx context.Context) []Findings {
 	for _, j := range w.latest() {
 		if w.running.Load() && !w.isSmall(j) {

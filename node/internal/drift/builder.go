@@ -16,31 +16,36 @@ import (
 const (
 	blockRows = 64
 	maxBlocks = 64
-	// minReferenceRows is the minimum number of the node's own rows for a reference. With fewer
-	// rows, the federation's statistics are used instead.
+	// minReferenceRows is the minimum number of training rows that a node needs in order to measure
+	// drift against its own rows. With fewer rows, it measures drift against the federation's
+	// statistics.
 	minReferenceRows = 4 * blockRows
-	// margin is added to the 90th percentile of the blocks' drift to get a column's alert
-	// threshold.
+	// margin sets how far drift must exceed normal variation to raise an alert. A column's
+	// threshold is margin plus the 90th percentile of the drift that is measured on blocks of its
+	// training rows.
 	margin = .3
-	// federationThreshold is the alert threshold for drift from the federation's statistics. Normal
-	// differences between nodes are smaller.
+	// federationThreshold is the alert threshold for a node that measures drift against the
+	// federation's statistics rather than its own rows. It is high enough that normal differences
+	// between nodes raise no alert.
 	federationThreshold = .85
 
-	maxEdges  = 16
-	maxGroups = 12 // bins for categories; rare categories share one bin
+	maxEdges = 16
+	// maxGroups is the maximum number of histogram bins for the known values of a category column.
+	// Rare categories share one bin.
+	maxGroups = 12
 )
 
 // Builder builds a Reference from a sample of the training rows.
 type Builder struct {
 	stats   *schemas.Statistics
 	watched []int
-	stride  int // sampling interval, in blocks
+	stride  int // one in every stride blocks of rows is sampled
 	rows    int // number of calls to Wants so far
 	values  []float64
 }
 
-// NewBuilder returns a Builder for a release's statistics. rows is the number of training rows that
-// the caller will offer.
+// NewBuilder returns a Builder for a release's statistics. rows is the total number of training
+// rows. Call Wants once for each of them.
 func NewBuilder(stats *schemas.Statistics, rows int) *Builder {
 	return &Builder{stats: stats, watched: Watched(stats.Schema()),
 		stride: rows/(blockRows*maxBlocks) + 1}
@@ -77,7 +82,8 @@ func (b *Builder) Reference() *Reference {
 	return r
 }
 
-// fitRows fits the reference to a column's values, which are every stride-th element of values.
+// fitRows computes a column's reference distribution and alert thresholds from the node's own
+// training rows. The column's values are every stride-th element of values.
 func (r *columnReference) fitRows(c *schemas.Column, values []float64, stride int) {
 	var present []float64
 	for i := 0; i < len(values); i += stride {
@@ -131,9 +137,9 @@ func (r *columnReference) groupCategories(counts []float64) {
 	}
 }
 
-// fitStatistics fits the reference to the federation's statistics, which cover the given number of
-// rows. If they have no quantiles, only values more than three standard deviations from the mean
-// count as drifted.
+// fitStatistics computes a column's reference distribution from the federation's statistics, which
+// cover the given number of rows. If the statistics have no quantiles, only values more than three
+// standard deviations from the mean count as drifted.
 func (r *columnReference) fitStatistics(c *schemas.Column, seen schemas.Seen, rows int64) {
 	r.threshold, r.missingThreshold = federationThreshold, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {

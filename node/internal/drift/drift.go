@@ -27,14 +27,14 @@ type Column struct {
 	Missing    float64 `json:"missing,omitempty"`      // fraction of rows without a value
 	Unknown    float64 `json:"unknown,omitempty"`      // fraction with an unknown category or id
 	OutOfRange float64 `json:"out_of_range,omitempty"` // fraction outside the schema's range
-	Drift      float64 `json:"drift,omitempty"`        // from 0 to 1
-	// How is the kind of drift if it raises an alert: "missing", "unknown", "higher", "lower" or
-	// "shares" (changed frequencies). Otherwise it is empty.
+	Drift      float64 `json:"drift,omitempty"`        // from 0 (same distribution) to 1
+	// How names the kind of drift that raised an alert: "missing", "unknown", "higher", "lower" or
+	// "shares" (changed frequencies). It is empty if the column has no alert.
 	How string `json:"how,omitempty"`
 }
 
-// Sample holds the values of the watched columns for a set of rows, converted to the release's
-// schema.
+// Sample holds the rows to check for drift, converted to the release's schema. It contains only the
+// columns that Watched returns.
 type Sample struct {
 	Values []float64 // in row-major order
 	// Invalid is, for each column, the fraction of values that were unknown or out of range. In
@@ -43,7 +43,8 @@ type Sample struct {
 	Enough  bool // whether the sample is large enough to raise an alert
 }
 
-// maxColumns is the maximum number of watched columns. Later columns of the schema are ignored.
+// maxColumns is the maximum number of columns that are checked for drift. Later columns of the
+// schema are ignored.
 const maxColumns = 128
 
 // Watched returns the indexes of the columns that are checked for drift. It skips texts, lists and
@@ -61,8 +62,8 @@ func Watched(s *schemas.Schema) (all []int) {
 	return all
 }
 
-// Reference holds the distributions of the watched columns in the training data. It contains
-// quantiles, which are actual values from rows.
+// Reference holds the distributions of the columns in the training data, against which drift is
+// measured. It is sensitive, because its quantiles are actual values from rows.
 type Reference struct {
 	columns []columnReference
 }
@@ -71,16 +72,22 @@ type columnReference struct {
 	name                    string
 	numeric, boolean, label bool
 
-	edges            []float64 // ascending bin edges of a numeric column; each edge is also a bin
-	groups           []uint8   // the bin of each category
-	shares           []float64 // fraction per bin, or nil if unknown; bin 0 holds missing values
-	threshold        float64   // alert threshold for drift
-	missingThreshold float64   // alert threshold for the fraction of missing and unknown values
-	minorityShare    float64   // fraction of a boolean label's rarer value; 0 for other columns
+	// edges holds the histogram bin edges of a numeric column, in ascending order. Values that
+	// equal an edge get a bin of their own.
+	edges  []float64
+	groups []uint8 // the bin of each category
+	// shares is the fraction of the training values in each histogram bin, or nil if the
+	// distribution is unknown. Bin 0 holds the missing values.
+	shares           []float64
+	threshold        float64 // alert threshold for drift
+	missingThreshold float64 // alert threshold for the fraction of missing and unknown values
+	// minorityShare is the fraction of training rows in the rarer class, if the column is a boolean
+	// label. It is 0 for other columns.
+	minorityShare float64
 }
 
-// edgeTolerance is the relative tolerance within which a value counts as equal to a bin edge. Edges
-// from statistics are rounded.
+// edgeTolerance is the relative tolerance within which a value counts as equal to a histogram bin
+// edge. It is needed because edges that come from the federation's statistics are rounded.
 const edgeTolerance = 0x1p-18
 
 func (r *columnReference) bin(x float64) int {
@@ -116,7 +123,9 @@ func (r *columnReference) histogram(values []float64, stride int) []float64 {
 func (r *columnReference) distance(shares []float64) (drift float64, how string) {
 	missing := shares[0] - r.shares[0]
 	how = "shares"
-	below, above := 0., -missing // excess over the reference, up to and after the current bin
+	// below and above measure how much larger a fraction of the values than in the reference lies
+	// on each side of the current bin. The bin itself counts towards below.
+	below, above := 0., -missing
 	for k := 1; k < len(shares); k++ {
 		more := shares[k] - r.shares[k]
 		below, above = below+more, above-more
@@ -135,19 +144,22 @@ func (r *columnReference) distance(shares []float64) (drift float64, how string)
 	switch {
 	case missing >= drift/2 && missing > 0:
 		how = "missing"
-	case -missing >= drift/2: // values that used to be missing are now present
+	// Most of the drift comes from fewer values being missing, so do not report the values as
+	// higher or lower.
+	case -missing >= drift/2:
 		how = "shares"
 	}
 	return max(drift, missing), how
 }
 
-// needsAlert reports whether a column's result on the given number of rows should raise an alert.
-// There are two special cases:
+// needsAlert reports whether a column's drift, measured on the given number of rows, should raise
+// an alert. There are two special cases:
 //
-//   - A column that is constant for a whole day always shows maximum drift. It raises an alert only
-//     if its values go missing or out of range.
-//   - A boolean label that is stuck at its more common value shows little drift. It still raises an
-//     alert, because no metric can be computed on such rows to reveal the problem.
+//   - A column that is constant for a whole day, such as the weather, always shows high drift. It
+//     raises an alert only if its values go missing or out of range.
+//   - If every row has the more common value of a boolean label, the measured drift is small. This
+//     still raises an alert, because no metric can be computed on a single class, so nothing else
+//     would reveal the problem.
 func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool {
 	const unlikely = 1e-5
 	stuck := slices.Max(shares) > 1-.5/float64(rows) &&
@@ -156,10 +168,12 @@ func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool 
 		shares[0] >= r.missingThreshold || c.OutOfRange >= .5 || stuck
 }
 
-// isDailyConstant reports whether the column may describe the day as a whole, such as a holiday or
-// the weather. This is assumed for a boolean column, and for a column in which all rows have the
-// same value, if that value is ordinary in the reference. The blocks of training rows (see
-// blockRows) would show this daily variation only if the table were sorted by time.
+// isDailyConstant reports whether a column may have one value for a whole day, such as a holiday
+// flag or the weather. This is assumed for a boolean column. It is also assumed if all new rows
+// have the same value and that value is ordinary in the training data.
+//
+// The alert thresholds cannot be relied on to allow for such columns. They are measured on blocks
+// of consecutive training rows, which show daily variation only if the table is sorted by time.
 func (r *columnReference) isDailyConstant(shares []float64) bool {
 	const common = .05
 	top := slices.Index(shares, slices.Max(shares))

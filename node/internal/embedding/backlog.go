@@ -37,7 +37,9 @@ type Worker struct {
 	tables   *store.Tables
 	encoders Encoders
 	log      *slog.Logger
-	sem      chan struct{} // held while a block is encoded, so that no block is encoded twice
+	// sem is a lock that is held while a block of rows is encoded, so that two callers never encode
+	// the same block.
+	sem chan struct{}
 }
 
 // New returns a Worker for the given tables.
@@ -45,8 +47,8 @@ func New(tables *store.Tables, encoders Encoders, log *slog.Logger) *Worker {
 	return &Worker{tables: tables, encoders: encoders, log: log, sem: make(chan struct{}, 1)}
 }
 
-// Want configures a table to cache the vectors that a schema needs, and returns the encodings of
-// those vectors.
+// Want configures a table to cache the text vectors that a schema needs. It returns the text
+// columns concerned, each with its encoder.
 func Want(
 	ctx context.Context, table *store.Store, schema *schemas.Schema,
 ) ([]vectorcache.Encoding, error) {
@@ -64,8 +66,8 @@ func Want(
 	})
 }
 
-// needed returns the encodings that schema requires, restricted to the columns that the table
-// stores as text. The own argument is the table's schema.
+// needed returns the text columns for which schema requires vectors, each with its encoder. It
+// omits columns whose texts the table does not store. The own argument is the table's schema.
 func needed(own, schema *schemas.Schema) []vectorcache.Encoding {
 	return slices.DeleteFunc(vectorcache.Encodings(schema),
 		func(e vectorcache.Encoding) bool { return !hasTexts(own, e) })
@@ -84,8 +86,8 @@ func IsWanted(table *store.Store, schema *schemas.Schema) bool {
 		func(e vectorcache.Encoding) bool { return !slices.ContainsFunc(cached, e.Same) })
 }
 
-// SmallBacklog is a number of unencoded rows. If no more than this many are left, a task encodes
-// them even if that exceeds its timeout.
+// SmallBacklog is the number of rows without text vectors that a task encodes regardless of its
+// timeout. If more rows than this remain, the task may give up instead.
 const SmallBacklog = 2048
 
 // Remaining returns the number of rows that are still to be encoded for a schema.
@@ -103,9 +105,9 @@ func Remaining(table *store.Store, schema *schemas.Schema) (rows int) {
 var ErrBacklogTooLong = errors.New("too many texts remain to be encoded; encoding would not " +
 	"finish before the timeout")
 
-// Finish encodes the remaining texts of a table that a schema needs. It returns ErrBacklogTooLong
-// as soon as the estimated total time exceeds timeout, unless at most SmallBacklog rows are left.
-// Vectors that were already computed stay cached.
+// Finish computes all text vectors that a schema needs and that a table has not cached yet. It
+// gives up with ErrBacklogTooLong if it estimates that this will take longer than timeout, unless
+// at most SmallBacklog rows are left. The vectors computed until then stay cached.
 func (w *Worker) Finish(
 	ctx context.Context, table *store.Store, schema *schemas.Schema, timeout time.Duration,
 ) error {
@@ -122,7 +124,9 @@ func (w *Worker) Finish(
 	for _, e := range wanted {
 		err := w.encodeTable(ctx, table, e, func(rows int) error {
 			done += rows
-			// Do not extrapolate from the first rows, whose time includes loading the encoder.
+			// Give up if the speed so far suggests that encoding will exceed the timeout. Wait for
+			// enough rows before estimating, because the time for the first rows includes loading
+			// the encoder.
 			if all-done > SmallBacklog && done >= SmallBacklog/8 &&
 				float64(time.Since(start))*float64(all)/float64(done) > float64(timeout) {
 				return ErrBacklogTooLong
@@ -136,7 +140,7 @@ func (w *Worker) Finish(
 	return nil
 }
 
-// await waits until an encoder has been downloaded, even if no text needs encoding.
+// await waits until the encoder with the given digest has been downloaded.
 func (w *Worker) await(ctx context.Context, digest string) error {
 	if w.encoders.Have(digest) {
 		return nil
@@ -159,7 +163,9 @@ func (w *Worker) encodeTable(
 	var rows store.Batch
 	for _, i := range blocks {
 		if sn.Read(i, &rows) != nil {
-			continue // skip a damaged block; any round that needs it reports the error
+			// Skip a damaged block. The error is reported later, by any round that needs the
+			// block's rows.
+			continue
 		}
 		if _, err := w.Encode(ctx, sn, i, &rows, e); err != nil {
 			return err
@@ -214,7 +220,9 @@ func (w *Worker) encodeTexts(
 	if len(texts) == 0 {
 		return nil
 	}
-	if !w.encoders.Have(e.Digest) { // waiting for the download would block other callers
+	// Fail instead of waiting for the encoder to download. The caller holds w.sem, so waiting would
+	// block all other encoding.
+	if !w.encoders.Have(e.Digest) {
 		return fmt.Errorf("column %s needs encoder %s, which has not been downloaded yet",
 			e.Column, e.Encoder)
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	checkInterval = 5 * time.Second // time between checks for new rows and encodings
+	checkInterval = 5 * time.Second // how often Run looks for texts to encode
 	retryDelay    = time.Minute
 )
 
@@ -26,7 +26,8 @@ const (
 func (w *Worker) Run(ctx context.Context, when *schedule.Schedule) {
 	for ctx.Err() == nil {
 		wait := checkInterval
-		tables, _ := w.tables.All() // the node's status reports tables that fail to open
+		// The error is ignored because the node's status already reports tables that fail to open.
+		tables, _ := w.tables.All()
 		for _, table := range tables {
 			err := w.syncTable(ctx, table, when)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) &&
@@ -35,7 +36,7 @@ func (w *Worker) Run(ctx context.Context, when *schedule.Schedule) {
 				wait = retryDelay
 			}
 		}
-		_ = pause.For(ctx, wait) // the loop condition checks ctx
+		_ = pause.For(ctx, wait) // If ctx is cancelled, the loop condition ends the loop.
 	}
 }
 
@@ -78,8 +79,9 @@ func progress(table *store.Store, e vectorcache.Encoding) vectorcache.Progress {
 type Status struct {
 	Table   string    `json:"table"`
 	Encoded []Encoded `json:"encoded,omitempty"`
-	// HashedRows counts the rows that were imported before the table started to store the texts of
-	// the columns in HashedColumns. For those columns, these rows contain only hashes.
+	// HashedRows is the number of rows that store only hashes instead of texts in the columns
+	// HashedColumns. They were imported before the table started to store those texts, so they
+	// cannot be encoded.
 	HashedRows    int      `json:"hashed_rows,omitempty"`
 	HashedColumns []string `json:"hashed_columns,omitempty"`
 }
@@ -100,7 +102,9 @@ func Statuses(tables []*store.Store) (all []Status) {
 		}
 		for _, e := range table.Encodings() {
 			p := progress(table, e)
-			if slices.Contains(s.HashedColumns, e.Column) { // hashed rows have no text to encode
+			// Rows that store only hashes of their texts cannot be encoded, so exclude them from
+			// the progress.
+			if slices.Contains(s.HashedColumns, e.Column) {
 				p.Rows = max(p.Rows-s.HashedRows, 0)
 				p.Left = min(p.Left, p.Rows)
 			}

@@ -49,26 +49,32 @@ type Deps struct {
 type Cache struct {
 	Deps
 	dir      string
-	stateDir partial.Dir   // contains wantedFile
+	stateDir partial.Dir   // stores the list of needed encoders
 	wake     chan struct{} // wakes Run; has capacity 1
 
 	mu      sync.Mutex // guards the fields below and the fields of each entry
 	wanted  map[Owner][]string
 	entries map[string]*entry // keyed by encoder digest
-	changed chan struct{}     // closed and replaced when a file is added, removed or fails to download
+	// changed is closed, and replaced by a new channel, to notify waiting goroutines when an
+	// encoder is added, is removed or fails to download.
+	changed chan struct{}
 }
 
 // entry is the state of an encoder that is needed or has a file on disk.
 type entry struct {
-	digest  string
-	loading sync.Mutex // held while the file is being verified or mapped; acquire before Cache.mu
+	digest string
+	// loading is locked while the encoder's file is being verified or memory-mapped. Lock it before
+	// Cache.mu.
+	loading sync.Mutex
 
-	present       bool        // the download completed and the file has its final name
-	verified      os.FileInfo // file info at the last digest check; nil if never checked
-	checked       time.Time   // time of the last digest check
-	scratch       int64       // bytes needed to encode one text; 0 until first mapped
+	present  bool        // the download completed and the file has its final name
+	verified os.FileInfo // file info at the last digest check; nil if never checked
+	checked  time.Time   // time of the last digest check
+	// scratch is the working memory, in bytes, that is needed to encode one text. It is 0 until the
+	// encoder is first loaded.
+	scratch       int64
 	reserved      bool
-	mapped        *mapping // nil while the encoder is idle
+	mapped        *mapping // the loaded encoder; nil if it is not memory-mapped
 	used          time.Time
 	unwantedSince time.Time // when the encoder stopped being needed; zero while it is needed
 
@@ -88,7 +94,8 @@ func Job(name string) Owner { return Owner(jobPrefix + name) }
 // Release returns the Owner for the release of a model that the node currently serves.
 func Release(model string) Owner { return Owner(releasePrefix + model) }
 
-// Offer returns the Owner for a release that has been offered to the node but is not served yet.
+// Offer returns the Owner for a model's next release, which the coordinators have announced but the
+// node does not serve yet.
 func Offer(model string) Owner { return Owner(offerPrefix + model) }
 
 // Digests returns the digests of the encoders that the schema of a job or release uses. The schema
@@ -104,8 +111,10 @@ func Digests(s *schemas.Schema) (digests []string) {
 
 // File and directory names within the node's directory.
 const (
-	Dir        = "encoders"
-	wantedFile = "wanted" // lists the encoders that each Owner needs, except for offers
+	Dir = "encoders"
+	// wantedFile lists the encoders that each job and each served release needs. Releases that are
+	// not served yet are omitted.
+	wantedFile = "wanted"
 	partSuffix = ".part"
 )
 
@@ -120,7 +129,8 @@ func Open(dir string, box *seal.Box, deps Deps) *Cache {
 			e.present = e.present || !part
 		}
 	}
-	// If the file is lost, the list is rebuilt from tasks and saved releases.
+	// Ignore a missing or damaged list of needed encoders. The node rebuilds the list from its
+	// tasks and saved releases.
 	_ = json.Unmarshal(k.stateDir.Read(wantedFile), &k.wanted)
 	for _, digests := range k.wanted {
 		for _, digest := range digests {
@@ -136,7 +146,8 @@ func isDigest(name string) bool {
 
 func (k *Cache) path(e *entry) string { return filepath.Join(k.dir, e.digest) }
 
-// entry finds or adds an entry. k.mu must be held.
+// entry returns the state of the encoder with the given digest, creating it if necessary. k.mu must
+// be held.
 func (k *Cache) entry(digest string) *entry {
 	if k.entries[digest] == nil {
 		k.entries[digest] = &entry{digest: digest}
@@ -185,7 +196,8 @@ func (k *Cache) Jobs() []string { return k.namesWithPrefix(jobPrefix) }
 // Models returns the names of the models whose current releases need an encoder.
 func (k *Cache) Models() []string { return k.namesWithPrefix(releasePrefix) }
 
-// Offers returns the names of the models whose offered releases need an encoder.
+// Offers returns the names of the models whose next release needs an encoder. The coordinators have
+// announced such a release, but the node does not serve it yet.
 func (k *Cache) Offers() []string { return k.namesWithPrefix(offerPrefix) }
 
 func (k *Cache) namesWithPrefix(prefix string) (names []string) {
@@ -248,12 +260,13 @@ func (k *Cache) notify() {
 
 // Status describes an encoder for the node owner.
 type Status struct {
-	Digest  string `json:"digest"`  // identifies the encoder in jobs
+	Digest  string `json:"digest"`  // digest by which jobs refer to the encoder
 	Bytes   int64  `json:"bytes"`   // file size; 0 if not known yet
 	Fetched int64  `json:"fetched"` // bytes downloaded so far
 	Ready   bool   `json:"ready"`   // the download is complete
 	Mapped  bool   `json:"mapped"`  // the weights are memory-mapped
-	// jobs and releases that need it; if none, it is removed soon
+	// For lists the jobs and releases that need the encoder. If it is empty, the encoder will be
+	// removed soon.
 	For     []Owner `json:"for,omitempty"`
 	Trouble string  `json:"trouble,omitempty"` // error of the last download
 }

@@ -19,8 +19,8 @@ import (
 	"choir.example/node/internal/transport"
 )
 
-// Backoff limits for failed downloads. The delay doubles, since each attempt may transfer the whole
-// file.
+// Minimum and maximum delay before a failed download is retried. The delay doubles after each
+// failure, because every attempt may transfer the whole file.
 const (
 	minBackoff = time.Second
 	maxBackoff = time.Hour
@@ -75,7 +75,8 @@ func (k *Cache) copyRest(ctx context.Context, e *entry, path string) error {
 		return err
 	}
 	defer f.Close()
-	id, _ := hex.DecodeString(e.digest) // validated by Want
+	// Want has already checked that the digest is valid hexadecimal.
+	id, _ := hex.DecodeString(e.digest)
 	c, admitted := &transport.Copy{ID: id, To: f}, false
 	if c.Written, err = f.Seek(0, io.SeekEnd); err != nil {
 		return err
@@ -104,8 +105,8 @@ func (k *Cache) copyRest(ctx context.Context, e *entry, path string) error {
 
 var errDigestMismatch = errors.New("the file does not match its digest")
 
-// verifyDigest checks that a file matches digest. It returns the file info from before the file was
-// read.
+// verifyDigest checks that a file matches digest. It returns the file's metadata from before the
+// check, so that callers can detect any later change to the file.
 func verifyDigest(path, digest string) (os.FileInfo, error) {
 	f, err := osfile.Open(path)
 	if err != nil {
@@ -139,7 +140,9 @@ func (k *Cache) verify(e *entry) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !isSame(info, e.verified) { // the mapping may be of a file that has since been replaced
+	// The file has changed since it was last verified, so an existing memory mapping may refer to
+	// the old file. Unmap it.
+	if !isSame(info, e.verified) {
 		e.unmap()
 	}
 	e.verified, e.checked = info, k.Now()
@@ -153,7 +156,7 @@ func (k *Cache) discard(e *entry, why error) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e.unmap()
-	_ = os.Remove(k.path(e)) // if this fails, the download replaces the file anyway
+	_ = os.Remove(k.path(e)) // An error is harmless, because the new download replaces the file.
 	e.present, e.verified, e.done = false, nil, 0
 	k.notify()
 	return ErrMissing

@@ -12,9 +12,9 @@ import (
 const (
 	checkInterval = time.Minute
 	idleTimeout   = 10 * time.Minute // an encoder that is idle for this long is unmapped
-	// unusedTTL is how long a file is kept after it was last needed. The delay avoids a second
-	// download, because a job's release is published only after the job ends, and the next job
-	// often follows soon.
+	// unusedTTL is how long an encoder's file is kept after no job or release needs it. The delay
+	// avoids downloading it again: a job's release needs the encoder shortly after the job has
+	// ended, and another job often follows soon.
 	unusedTTL      = time.Hour
 	verifyInterval = 24 * time.Hour
 )
@@ -28,7 +28,9 @@ func (k *Cache) Run(ctx context.Context) {
 		k.mu.Lock()
 		entries := slices.Collect(maps.Values(k.entries))
 		k.mu.Unlock()
-		var later <-chan time.Time // most nodes have no encoder, and need no timer
+		// Most nodes have no encoders. The channel then stays nil, so that Run does not wake up
+		// periodically.
+		var later <-chan time.Time
 		for _, e := range entries {
 			k.verifyIfDue(e)
 			k.maintain(ctx, e, &downloads)
@@ -64,7 +66,7 @@ func (k *Cache) verifyIfDue(e *entry) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
 	if k.Have(e.digest) {
-		_ = k.verify(e) // verify logs any damage
+		_ = k.verify(e) // The error is ignored because verify logs and discards a damaged file.
 	}
 }
 
@@ -89,7 +91,8 @@ func (k *Cache) maintain(ctx context.Context, e *entry, downloads *sync.WaitGrou
 		e.unwantedSince = now
 	}
 	if e.reserved && !inUse {
-		_, e.reserved = k.Reserve(e.digest, 0), false // freeing memory never fails
+		// Reserving 0 bytes frees the encoder's memory reservation, which cannot fail.
+		_, e.reserved = k.Reserve(e.digest, 0), false
 		k.notify()
 	}
 	switch {
@@ -116,7 +119,8 @@ func (k *Cache) startDownload(ctx context.Context, e *entry, downloads *sync.Wai
 // drop removes an unused encoder. k.mu must be held.
 func (k *Cache) drop(e *entry) {
 	e.unmap()
-	_, _ = os.Remove(k.path(e)), os.Remove(k.path(e)+partSuffix) // the next start cleans up leftovers
+	// If a file cannot be removed, the cache finds it again after a restart and retries.
+	_, _ = os.Remove(k.path(e)), os.Remove(k.path(e)+partSuffix)
 	if e.present {
 		k.Log.Info("removed unused encoder", "digest", e.digest)
 	}

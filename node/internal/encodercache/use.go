@@ -23,12 +23,15 @@ import (
 var ErrMissing = usererr.WithKind(errors.New("the node does not have the encoder yet"),
 	fs.ErrNotExist)
 
-// mapping is an open encoder. Cache.mu guards users.
+// mapping is an encoder whose file is memory-mapped. Its users field is a reference count, guarded
+// by Cache.mu.
 type mapping struct {
-	file                *mapfile.File
-	encoder             *textencoder.Encoder
-	users               int
-	predictions, others chan struct{} // semaphores that limit the texts encoded concurrently
+	file    *mapfile.File
+	encoder *textencoder.Encoder
+	users   int
+	// predictions and others are semaphores that limit how many texts are encoded concurrently, for
+	// prediction requests and for all other work respectively.
+	predictions, others chan struct{}
 }
 
 // Acquire returns an encoder, which is valid until the returned release function is called. If the
@@ -52,8 +55,8 @@ func (k *Cache) Acquire(
 	}
 }
 
-// Check returns nil if an encoder can be used now, and ErrMissing while it is being downloaded. If
-// the encoder was unmapped because it was idle, Check does not memory-map it again.
+// Check returns nil if an encoder can be used now, and ErrMissing while it is being downloaded. It
+// avoids loading an idle encoder back into memory just for the check.
 func (k *Cache) Check(digest string) error {
 	k.mu.Lock()
 	e := k.entries[digest]
@@ -113,7 +116,8 @@ func (k *Cache) use(digest string, predicts bool) (_ vectors.Encoder, release fu
 	return h, release, nil
 }
 
-// load returns an entry's mapping, creating it if necessary, and increments its reference count.
+// load returns the memory-mapped encoder for e, and increments its reference count. It maps the
+// file first if necessary.
 func (k *Cache) load(e *entry) (*mapping, error) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
@@ -182,8 +186,9 @@ func (k *Cache) open(e *entry) (m *mapping, err error) {
 
 func (k *Cache) lanes() int { return max(k.Lanes, 1) }
 
-// reserve reserves an encoder's working memory for as long as the encoder is needed, even while it
-// is idle. This keeps the memory that is available for other work constant.
+// reserve charges an encoder's working memory to the node's memory budget. The reservation lasts as
+// long as a job or release needs the encoder, even while it is idle. The memory that is available
+// for other work therefore does not fluctuate.
 func (k *Cache) reserve(e *entry) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -204,8 +209,8 @@ func (k *Cache) release(e *entry, m *mapping) {
 	}
 }
 
-// unmap unmaps an entry's weights, or leaves that to the last user if they are in use. k.mu must be
-// held.
+// unmap releases the memory mapping of an encoder's file. If the encoder is in use, its last user
+// releases the mapping instead. Cache.mu must be held.
 func (e *entry) unmap() {
 	if e.mapped != nil && e.mapped.users == 0 {
 		_ = e.mapped.file.Close() // a failure to unmap cannot be handled

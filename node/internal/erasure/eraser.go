@@ -28,14 +28,16 @@ type Eraser struct {
 	DropState func() (resume func(), err error)
 	// DropPersonal is like DropState, but for personal models. It may be nil.
 	DropPersonal func() (resume func(), err error)
-	// TrainerData is true if the node's external trainer may read its own data, which erasures
-	// cannot delete.
+	// TrainerData is true if the node's external trainer may have its own copy of data outside the
+	// node's tables. An erasure cannot delete such data.
 	TrainerData bool
 
 	delays atomic.Int32
 
-	mu    sync.Mutex // held while rows are deleted; guards swept
-	swept time.Time  // start of the last sweep, to measure uptime; zero before the first sweep
+	mu sync.Mutex // mu is locked while rows are being deleted. It also guards swept.
+	// swept is when Sweep last started, or zero if it has not run yet. It is used to measure the
+	// node's uptime between calls.
+	swept time.Time
 }
 
 // Show returns the data that the node holds about a row owner.
@@ -43,8 +45,8 @@ func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
 	return r.show(r.Tables.FindOwner(ctx, id, true))
 }
 
-// show adds to found, the result of a search of the tables, the data that the node keeps outside
-// its tables.
+// show completes the result of searching the tables for a customer (found). It adds the data that
+// the node keeps outside its tables, such as cached predictions.
 func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 	if err != nil {
 		return nil, err
@@ -86,15 +88,16 @@ func (r *Eraser) erase(
 	ctx context.Context, found *store.Owned, message string,
 ) (*store.Owned, error) {
 	found.TrainerData = r.TrainerData
-	// Destroy the personal models even if no rows were found. Otherwise, predictions would reveal
-	// whether any rows existed.
+	// Destroy the personal models even if no rows were found. Otherwise, a change in the node's
+	// predictions would reveal whether it had any of the customer's rows.
 	resume, err := r.dropPersonal()
 	defer resume()
 	if err != nil {
 		return nil, fmt.Errorf("no row was erased: %w", err)
 	}
-	// Destroy the derived data before the rows. After a crash, the node resumes only the erasure of
-	// the tables.
+	// Destroy the data that was computed from the rows before destroying the rows themselves. After
+	// a crash, the node resumes only the erasure of rows, so the opposite order could leave derived
+	// data behind.
 	if found.Count() > 0 || found.Err() != nil {
 		resume, err := r.DropState()
 		defer resume()
@@ -117,9 +120,10 @@ func (r *Eraser) erase(
 	return found, nil
 }
 
-// Suspend hides the rows of the row owners that are listed in ids. Unless keep is true, it makes
-// all other suspended rows visible again. The fresh argument lists the row owners with new orders;
-// Suspend also deletes their cached predictions.
+// Suspend hides the rows of the customers in ids while their erasure orders are pending. Rows that
+// were hidden for other customers become visible again, unless keep is true. The fresh argument
+// lists the customers whose orders have just arrived; Suspend also deletes their cached
+// predictions.
 func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,8 +132,9 @@ func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) er
 		suspend = r.Tables.SuspendAlso
 	}
 	var failed error
-	// Destroy the personal models even if no order is new, because the node may have crashed just
-	// after an order arrived.
+	// Personal models may have been trained on the rows that are being hidden, so destroy them. Do
+	// this for old erasure orders too, because the node may have crashed just after an order
+	// arrived.
 	if len(ids)+len(fresh) > 0 {
 		var resume func()
 		resume, failed = r.dropPersonal()
@@ -166,7 +171,8 @@ func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	return r.Server.Forget(erased, do)
 }
 
-// Sweep expires old rows. It sets how.Ran to the node's uptime since the previous sweep.
+// Sweep hides or destroys the rows whose retention period has passed. It sets how.Ran to the node's
+// uptime since the previous call.
 func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -202,12 +208,14 @@ func (r *Eraser) logExpiries(before, now []store.Expiry) {
 	}
 }
 
-// Expiries returns the result of the last sweep. If there has been none, as on a node that is not
-// running, it first runs a sweep that only hides expired rows.
+// Expiries returns each table's result from the last check for expired rows (see Sweep). If no
+// check has run yet, as on a stopped node, it first runs one that hides expired rows without
+// destroying them.
 func (r *Eraser) Expiries() []store.Expiry {
 	all, ok := r.Tables.Expiries()
 	if !ok {
-		all, _ = r.Sweep(context.Background(), store.Sweep{}) // each table's error is in Expiry.Why
+		// The error is ignored because each table's result includes its own error, in Expiry.Why.
+		all, _ = r.Sweep(context.Background(), store.Sweep{})
 	}
 	return all
 }
@@ -215,23 +223,26 @@ func (r *Eraser) Expiries() []store.Expiry {
 const (
 	sweepInterval      = time.Hour
 	clockCheckInterval = time.Minute // how often to check whether the clock has jumped
-	// A sweep that deletes rows forces the node to restart its work on the current round. The sweep
-	// therefore waits for the round to end, for at most maxSweepDelay.
+	// maxSweepDelay is the longest time between two checks for expired rows. Deleting rows forces
+	// the node to restart its work on the current round, so the deletion waits for the round to
+	// end, up to this limit.
 	maxSweepDelay = 6 * time.Hour
 )
 
-// Delay postpones sweeps until the returned function is called, in the same way that a running
-// round postpones them. Backups call Delay because a sweep would abort them.
+// Delay postpones the periodic deletion of expired rows until the returned function is called, but
+// not beyond maxSweepDelay. Backups call Delay because deleting rows would abort them.
 func (r *Eraser) Delay() (done func()) {
 	r.delays.Add(1)
 	return func() { r.delays.Add(-1) }
 }
 
-// Start sweeps once before it returns, so that nothing uses expired rows. It then sweeps every hour
-// and whenever the clock jumps, until ctx is done or stop is called.
+// Start removes expired rows once before it returns, so that nothing uses them. It then repeats
+// this in the background, every hour and whenever the clock jumps, until ctx is done or stop is
+// called.
 func (r *Eraser) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	// time of the last sweep, on the monotonic clock and on the node's clock
+	// Record when expired rows were last removed, on both the monotonic clock and the node's clock.
+	// Comparing the two reveals whether the node's clock has jumped.
 	var swept, sweptAtNodeTime time.Time
 	sweep := func() {
 		swept, sweptAtNodeTime = time.Now(), r.Now().Round(0)

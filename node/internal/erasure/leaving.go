@@ -19,8 +19,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// noteFile is the name of the file that holds the Note. It is not encrypted, because it outlives
-// the node's keys.
+// noteFile is the name of the file which records that the node has left its federation (see Note).
+// It is not encrypted, because it must stay readable after the node's keys are destroyed.
 const noteFile = "left"
 
 // Note records that a node has left its federation. It is written before anything is destroyed.
@@ -28,8 +28,8 @@ const noteFile = "left"
 type Note struct {
 	Node     string `json:"node"`
 	KeepRows bool   `json:"keep_rows"`
-	// Receipt is the content of the file that proves the withdrawal. It is empty if the node left
-	// without contacting the coordinators.
+	// Receipt is the signed proof that the coordinators have recorded the node's withdrawal from
+	// the federation. It is empty if the node left without contacting them.
 	Receipt  []byte `json:"receipt,omitempty"`
 	Finished bool   `json:"finished"` // true once the node's files are destroyed
 }

@@ -22,7 +22,8 @@ import (
 
 const (
 	// slot is the interval at which the queue erases rows and sends confirmations. It is much
-	// longer than an erasure, which takes seconds for a million rows.
+	// longer than an erasure takes (seconds for a million rows), so the timing of a confirmation
+	// does not reveal how many rows were erased.
 	slot = 5 * time.Minute
 	day  = 24 * time.Hour
 )
@@ -54,8 +55,9 @@ type rows interface {
 	Erase(ctx context.Context, id string) (*store.Owned, error)
 }
 
-// Queue holds a node's erasure orders. It hides the customer's rows immediately. It destroys them
-// after the configured delay, subject to the daily limit, and then has a confirmation signed.
+// Queue holds a node's erasure orders. When an order arrives, the queue hides the customer's rows
+// immediately. It destroys them after the configured delay, subject to the daily limit, and then
+// calls Confirm to sign a confirmation.
 //
 // Neither the confirmation nor its timing reveals whether the node had any data about the customer.
 // The node's uptime is divided into fixed slots. Rows are destroyed at the start of a slot, and the
@@ -67,23 +69,29 @@ type Queue struct {
 	Rows    rows
 	Log     *slog.Logger
 	Confirm func(number uint64, outcome, gaps string) error // signs a confirmation, to be sent later
-	// Incomplete is true if orders may have been lost. All hidden rows then stay hidden until
-	// Complete is called.
+	// Incomplete is true if the node may have lost some erasure orders. Hidden rows could belong to
+	// a lost order, so they all stay hidden until Complete is called.
 	Incomplete atomic.Bool
 
 	file sealedfile.Mirrored
-	wake chan struct{} // has capacity 1
+	wake chan struct{} // signals that an order has arrived; has capacity 1
 
 	hiding sync.Mutex // held while the set of hidden rows is updated
 
-	mu      sync.Mutex // guards the fields below
-	state   queueState
-	counted time.Time // when state.Ran was last updated; zero while the node is not running
-	// the last saved value of state.Ran; a crash loses up to an hour of uptime, which only delays
-	// erasures
+	mu    sync.Mutex // guards the fields below
+	state queueState
+	// counted is when the node's total uptime (state.Ran) was last updated. It is zero while the
+	// node is not running.
+	counted time.Time
+	// saved is the node's total uptime (state.Ran) as it was last written to disk. A crash can lose
+	// up to an hour of uptime, which only delays erasures.
 	saved time.Duration
-	fresh []string // row owners whose cached predictions are not deleted yet
-	stale bool     // the hidden rows do not match the pending orders
+	// fresh lists the customers with new erasure orders whose cached predictions have not been
+	// deleted yet.
+	fresh []string
+	// stale is true if the pending orders have changed, so that the set of hidden rows must be
+	// updated.
+	stale bool
 }
 
 // Open loads the orders that the node has saved in dir.
@@ -101,8 +109,8 @@ func (q *Queue) Has(number uint64) bool {
 	return q.state.find(number) != nil
 }
 
-// Complete clears Incomplete once all lost orders have been recovered, and hides exactly the rows
-// of the pending orders.
+// Complete is called once the node has recovered all lost erasure orders. It clears Incomplete,
+// hides the rows of the pending orders, and makes the other suspended rows visible again.
 func (q *Queue) Complete(ctx context.Context) {
 	q.hiding.Lock()
 	q.Incomplete.Store(false)
@@ -154,7 +162,8 @@ func (q *Queue) Enqueue(
 		switch e := b.find(o.Number); {
 		case i >= 0:
 			return q.Confirm(o.Number, b.Answers[i].Outcome, b.Answers[i].Gaps)
-		// an older version of choir has confirmed the order
+		// The order is finished, but its outcome was not stored, because an older version of choir
+		// confirmed it. Report the outcome as lost.
 		case e != nil && !e.isPending() && e.Outcome == "":
 			outcome = audit.OutcomeLost
 		case e != nil:
@@ -222,8 +231,8 @@ func (q *Queue) logError(ctx context.Context, err error) {
 	}
 }
 
-// hide hides the rows of the pending orders, and makes other suspended rows visible again. While
-// the queue is incomplete, all hidden rows stay hidden.
+// hide hides the rows of customers with a pending erasure order, and makes the rows of other
+// customers visible again. If orders may have been lost (see Incomplete), it makes no rows visible.
 func (q *Queue) hide(ctx context.Context) error {
 	q.hiding.Lock()
 	defer q.hiding.Unlock()
@@ -243,13 +252,16 @@ func (q *Queue) hide(ctx context.Context) error {
 	err := q.Rows.Suspend(ctx, ids, fresh, q.Incomplete.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if err != nil { // restore the list, so that the next attempt deletes the cached predictions
+	// Hiding failed. Put the customers with new orders back on the list, so that the next attempt
+	// still deletes their cached predictions.
+	if err != nil {
 		q.fresh, q.stale = append(q.fresh, fresh...), true
 	}
 	return err
 }
 
-// confirmDue calls Confirm for each outcome that is due to be sent.
+// confirmDue signs a confirmation for each executed or cancelled erasure order whose confirmation
+// time has come.
 func (q *Queue) confirmDue() (failed error) {
 	err := q.change(func(b *queueState) error {
 		for i := range b.Entries {
@@ -295,9 +307,9 @@ func (q *Queue) destroy(ctx context.Context, all bool) error {
 	return failed
 }
 
-// finish records the result of an erasure. The outcome does not depend on the customer's data. If
-// damaged storage left the erasure unfinished, the outcome is "partial", and the store continues
-// the erasure on its own.
+// finish records the result of an erasure. The recorded outcome does not reveal whether the node
+// had any of the customer's rows. If damaged storage left the erasure unfinished, the outcome is
+// "partial", and the store continues the erasure on its own.
 func (e *entry) finish(found *store.Owned, err error, now time.Duration) {
 	if found == nil {
 		e.failure = err.Error()
@@ -345,14 +357,16 @@ type Pending struct {
 	Time    time.Time `json:"time"` // when the order was issued, by the officer's clock
 	Reason  string    `json:"reason,omitempty"`
 	Owner   string    `json:"owner,omitempty"` // the customer's id; empty in status reports
-	// SecondsLeft is the node uptime that remains until the rows are destroyed.
+	// SecondsLeft is how long the node must still run before it destroys the rows. Time during
+	// which the node is stopped does not count.
 	SecondsLeft int64  `json:"seconds_left"`
 	OverLimit   bool   `json:"over_limit,omitempty"` // the daily limit delays the order further
 	Begun       bool   `json:"begun,omitempty"`      // the order can no longer be cancelled
 	Failure     string `json:"failure,omitempty"`    // why the rows could not be destroyed
 }
 
-// timeLeft returns the uptime that remains until the first slot in which the order is due.
+// timeLeft returns how long the node must still run before it executes the order. Orders are
+// executed only at fixed intervals (see slot), so the due time is rounded up to the next interval.
 func (e entry) timeLeft(due, now time.Duration) time.Duration {
 	if e.Begun > 0 {
 		return 0

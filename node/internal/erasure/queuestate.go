@@ -12,14 +12,18 @@ import (
 // ordersFile is the name of the file in the node's directory that holds the queueState.
 const ordersFile = "erasures"
 
-// queueState is the durable state of a Queue. All its times are measured in node uptime. Uptime is
-// reliably tracked only while Entries is not empty.
+// queueState is the state that a Queue saves to disk. All its times are measured as the node's
+// accumulated uptime, not by the wall clock. Uptime is saved regularly only while there are orders
+// in Entries.
 type queueState struct {
 	Ran     time.Duration
 	Entries []entry // in order of arrival
-	// Answers lists the confirmed outcomes, so that no order is executed twice if the node loses
-	// its list of verified orders. If the node's directory is restored from a copy that predates an
-	// order, the outcome is missing, and the node correctly executes the order again.
+	// Answers lists the outcomes of the orders that the node has confirmed. If the node loses its
+	// list of verified orders and receives one again, it repeats the outcome instead of executing
+	// the order twice.
+	//
+	// If the node's directory is restored from a copy that predates an order, that order is missing
+	// here. The node then executes it again, which is correct because the rows were restored too.
 	Answers []signedOutcome `json:",omitempty"`
 }
 
@@ -29,17 +33,21 @@ type signedOutcome struct {
 	Outcome, Gaps string
 }
 
-// entry is an order that is pending, is not confirmed yet, or still counts towards the daily limit.
+// entry is an erasure order in the queue. It stays in the queue until it has been executed or
+// cancelled, has been confirmed, and no longer counts towards the daily limit.
 type entry struct {
 	Number     uint64
 	By, Reason string
 	TimeMS     int64
-	Owner      string        // empty once the rows are destroyed or the order is cancelled
-	Arrived    time.Duration // when the node received the order
-	Begun      time.Duration // when the node started to destroy the rows; 0 until then
-	Outcome    string        // the outcome, until it has been signed
-	Gaps       string        // why the erasure may be incomplete; see audit.Confirmation
-	Answer     time.Duration // earliest time at which to sign the outcome
+	// Owner is the id of the customer to erase. It is cleared once the rows are destroyed or the
+	// order is cancelled.
+	Owner   string
+	Arrived time.Duration // when the node received the order
+	Begun   time.Duration // when the node started to destroy the rows; 0 until then
+	// Outcome is the result of the order. It is cleared once the confirmation has been signed.
+	Outcome string
+	Gaps    string        // why the erasure may be incomplete; see audit.Confirmation
+	Answer  time.Duration // Answer is the earliest uptime at which the confirmation may be signed.
 
 	failure string // why the last attempt to destroy the rows failed
 }
@@ -81,8 +89,9 @@ func (b *queueState) schedule(cfg Config, now time.Duration) map[uint64]time.Dur
 	return at
 }
 
-// load reads the state from file. If the file is lost, the state starts empty; the node's list of
-// verified orders shows which erasures were pending, and the node fetches them again.
+// load reads the state from file. If the file is lost, the state starts empty. The node keeps a
+// separate list of verified orders, from which it determines the pending erasures and fetches them
+// again.
 func (b *queueState) load(file sealedfile.Mirrored) error {
 	err := file.ReadJSON(b)
 	if errors.Is(err, sealedfile.ErrLost) {

@@ -16,15 +16,15 @@ type Mark struct {
 	Place   uint64 `json:"place"`   // orders the rows that arrived in the same second
 }
 
-// EndOf returns the mark that follows all rows that arrived before t.
+// EndOf returns the position in arrival order just after all rows that arrived before t.
 func EndOf(t time.Time) Mark { return Mark{t.Unix() - 1, math.MaxUint64 - 1} }
 
-// Compare orders marks by time.
+// Compare returns -1, 0 or 1 if m is earlier than, equal to or later than o.
 func (m Mark) Compare(o Mark) int {
 	return cmp.Or(cmp.Compare(m.Arrived, o.Arrived), cmp.Compare(m.Place, o.Place))
 }
 
-// LastArrival returns the mark of the most recently arrived row.
+// LastArrival returns the position, in arrival order, of the table's newest row.
 func (r *Reader) LastArrival() (last Mark, _ error) {
 	for block, version := range r.order.blocks {
 		rows := r.countIn(block, trainAndValidation) + r.countIn(block, store.Held)
@@ -42,10 +42,10 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 	return last, nil
 }
 
-// Arrivals calls do with the training and validation rows that arrived after the given mark and
-// before the given time. If there are more than maxRows, it uses only the newest. A row that
-// replaces an existing row does not count as a new arrival. The callback's has argument is
-// described at Validation.
+// Arrivals calls do with the training and validation rows that arrived between the position after
+// and the time before. If there are more than maxRows, it uses only the newest. A row that replaces
+// an existing row does not count as a new arrival. The callback's has argument lists the items that
+// each row's owner already had.
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {
@@ -63,12 +63,15 @@ func (r *Reader) Arrivals(
 // zero value is an empty cache.
 type OrderCache struct {
 	table *store.Store
-	from  *store.Snapshot // the last reader's snapshot, now closed; its Err reports removed rows
+	// from is the snapshot that the previous reader used. It is closed, and is kept only because
+	// its Err method reports whether rows have been removed since then.
+	from  *store.Snapshot
 	order *timeOrder
 }
 
-// Incremental is like Background, for callers that read a table repeatedly. It caches the block
-// order in l, so that the next reader reads only the blocks that have changed.
+// Incremental is like Background, for callers that read a table repeatedly. It caches the time
+// order of the table's blocks in l, so that the next call has to index only the blocks that have
+// changed.
 func (p *Pool) Incremental(
 	table *store.Store, schema *schemas.Schema, l *OrderCache,
 ) (*Reader, error) {
@@ -84,20 +87,20 @@ func (p *Pool) Incremental(
 	return r, nil
 }
 
-// Stored is a selection of training and validation rows in the table's own schema, regardless of
-// the reader's schema.
+// Stored is a selection of training and validation rows as the table stores them. The rows are not
+// converted to the reader's schema.
 type Stored struct{ s *rows }
 
-// StoredAfter returns the rows that arrived after a mark. If there are more than maxRows, it
-// returns only the newest.
+// StoredAfter returns the rows that arrived after the given position. If there are more than
+// maxRows, it returns only the newest.
 func (r *Reader) StoredAfter(after Mark, maxRows int) (Stored, error) {
 	s, err := r.newest(filter{part: trainAndValidation, from: earliest, first: after.Arrived,
 		firstPosition: after.Place + 1, until: noDeadline, raw: true}, maxRows)
 	return Stored{s}, err
 }
 
-// StoredUntil returns the rows of the training window that arrived no later than the given mark.
-// Only the mark's time in seconds is compared.
+// StoredUntil returns the rows in the training window that arrived no later than the position last.
+// It includes all rows that arrived in the same second as last.
 func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 	from, err := r.startOf(r.train)
 	if err != nil {
@@ -125,7 +128,8 @@ func (s Stored) Each(pause func() error, do func(schemas.Row)) error {
 	return nil
 }
 
-// newest is like count but selects at most the newest maxRows rows.
+// newest returns the rows that match a filter. If there are more than maxRows, it returns only the
+// newest.
 func (r *Reader) newest(f filter, maxRows int) (*rows, error) {
 	s, err := r.count(f)
 	if err == nil && s.n > maxRows {

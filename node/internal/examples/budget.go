@@ -1,6 +1,6 @@
 // Package examples converts a table's rows into the examples that a job trains and evaluates on,
 // within the node's memory budget. Examples that fit in memory are cached between rounds. Otherwise
-// they are streamed from the store on each pass, one window at a time. See
+// they are streamed from the store on each pass, one buffer of rows at a time. See
 // docs/explanation/memory.md for the effect on each training method.
 //
 //	pool := examples.NewPool(budget)
@@ -27,8 +27,8 @@ const (
 	// programMemory is the memory that a node needs apart from rows and models, including headroom
 	// for garbage collection.
 	programMemory = 32 * mib
-	// minRowMemory is the memory that stays available for rows however large the models are. It is
-	// taken from the headroom in programMemory.
+	// minRowMemory is the memory that is always available for rows, even if models use their whole
+	// share of the budget. It comes out of the garbage collection headroom in programMemory.
 	minRowMemory = 20 * mib
 	// nonGoMemory is the memory that Go's runtime does not account for, plus a safety margin.
 	nonGoMemory = 12 * mib
@@ -43,9 +43,11 @@ const (
 // Budget limits the memory and rows that a node uses for rounds and model comparisons, across all
 // tables and jobs.
 type Budget struct {
-	Memory   int64 // limit for the whole process, in bytes
-	Explicit bool  // true if the node owner set Memory; otherwise, non-streaming work may exceed it
-	MaxRows  int   // maximum number of rows per split in a round
+	Memory int64 // limit for the whole process, in bytes
+	// Explicit is true if the node owner configured Memory. Otherwise Memory is only a default, and
+	// work that cannot be streamed may exceed it.
+	Explicit bool
+	MaxRows  int // maximum number of rows per split in a round
 }
 
 // NewBudget returns the budget for a memory size such as "64MiB" and a row limit. An empty size
@@ -89,8 +91,8 @@ func (b Budget) ForPersonalization() int64 { return b.forModels() / 4 }
 // MemoryError is returned for work that does not fit in the memory budget and cannot be streamed.
 type MemoryError struct {
 	text string
-	// Public gives the required and available memory in a form that may leave the node. It is empty
-	// if the sizes depend on the node's rows.
+	// Public states the required and the available memory, in a message that is safe to send to the
+	// coordinators. It is empty if the sizes would reveal something about the node's rows.
 	Public string
 }
 
@@ -117,8 +119,8 @@ func (b Budget) forModels() int64 { return (b.Memory - programMemory) / 16 * 11 
 // minMemoryFor returns the smallest budget that leaves the given number of bytes for models.
 func minMemoryFor(models int64) int64 { return programMemory + (models/11+1)*16 }
 
-// rowsBeside returns the maximum memory for rows and examples while models occupy the given number
-// of bytes. The result is at most forRows.
+// rowsBeside returns the memory that is left for rows and examples while models occupy the given
+// number of bytes. The result never exceeds b.forRows().
 func (b Budget) rowsBeside(models int64) int64 {
 	return min(b.forRows(), minRowMemory+max(b.forModels()-models, 0))
 }
@@ -136,7 +138,8 @@ func (b Budget) checkModel(bytes, held, served int64) error {
 		what += ", including " + memory.FormatSize(served) + " for the models that the node serves"
 	}
 	enough, has := minMemoryFor(bytes), b.Memory
-	if fits, available := memory.Fits(programMemory + bytes); !fits { // a larger budget would not help
+	// The machine itself has too little memory, so the error must not suggest raising the budget.
+	if fits, available := memory.Fits(programMemory + bytes); !fits {
 		b.Explicit, enough, has = false, programMemory+bytes, available
 		what += " (the node has " + memory.FormatSize(available) +
 			" available, of which choir itself uses " +

@@ -7,22 +7,24 @@ import (
 	"choir.example/node/store"
 )
 
-// Coarse makes the reader select rows in whole cells. A cell is a fixed number of consecutive rows.
-// The reader rounds the boundaries of windows, row limits and age bands (groups of rows of similar
-// age) to cell boundaries. Two sums over the same table then cover either the same rows or differ
-// by whole cells, so subtracting them does not isolate a single row.
+// Coarse makes the reader select rows in fixed-size groups of consecutive rows, called cells. The
+// boundaries of windows, row limits and age bands (groups of rows of similar age) are rounded to
+// cell boundaries. This protects privacy: two sums over the same table differ only by whole cells,
+// so subtracting them does not isolate a single row.
 //
 // Cells are counted from the oldest row, so their boundaries do not move as rows arrive. The newest
 // cell also includes any remaining rows.
 func (r *Reader) Coarse() { r.coarse = true }
 
-// cellRows is the number of rows per cell in each split. Larger cells would hide recent changes in
-// the data of small nodes.
+// cellRows is, for each split, the size of the groups of consecutive rows (cells) that a reader
+// selects together after Reader.Coarse. Larger groups would hide recent changes in the data of
+// small nodes.
 var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, trainAndValidation: 50}
 
-// inCells rounds a number of newest rows (wanted) so that the selection starts at a cell boundary.
-// The all argument is the total number of rows. If no boundary lies between minRows and maxRows,
-// inCells returns maxRows.
+// inCells rounds the number of newest rows to select (wanted), so that the selection consists of
+// whole cells. Cells are fixed-size groups of rows; see Reader.Coarse. The all argument is the
+// total number of rows. If no rounded number lies between minRows and maxRows, inCells returns
+// maxRows.
 func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	cell := cellRows[part]
 	minRows = max(minRows, cell)
@@ -36,8 +38,8 @@ func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	return n
 }
 
-// inCells returns the selection that a coarse reader uses instead of s: the newest rows of the same
-// split, rounded to a cell boundary.
+// inCells returns a selection of about as many of the newest rows as s has, rounded to whole cells.
+// Cells are fixed-size groups of rows; see Reader.Coarse.
 func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	f := filter{part: s.part, from: earliest, until: noDeadline}
 	all, err := s.count(f)
@@ -54,17 +56,20 @@ func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	return s.count(f)
 }
 
-// coarseBandEnd returns the number of rows in the given age band and all newer bands. The all
-// argument is the total number of rows. The sizes of the older bands depend only on the number of
-// cells. The totals per band of a fixed set of nodes therefore do not reveal each node's exact row
-// count.
+// coarseBandEnd returns the number of rows in the given age band and all newer bands, out of a
+// total of all rows. An age band is a group of rows of similar age.
+//
+// The boundary is rounded to whole cells, which are fixed-size groups of rows (see Reader.Coarse).
+// Without this rounding, the band sizes summed over a fixed set of nodes could reveal each node's
+// exact row count.
 func coarseBandEnd(part store.Part, all, band int) int {
 	cells := all / cellRows[part]
 	return all - (cells-shareOf(cells, review.BandEnd(band)))*cellRows[part]
 }
 
-// coarseBandStarts is like bandStarts, for the validation rows of a coarse reader. Its result is
-// always exact rather than estimated from a sample.
+// coarseBandStarts divides the validation rows into age bands (groups of rows of similar age), and
+// returns the stamp at which each band starts. Unlike bandStarts, it rounds the boundaries as
+// Reader.Coarse requires, and never estimates them from a sample.
 func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	all, err := r.count(filter{part: store.Validation, from: earliest, until: noDeadline})
 	if err != nil {
@@ -84,9 +89,10 @@ func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	return starts, err
 }
 
-// coarseAges returns the Ages of a table, given its total number of rows (all) and its number of
-// new rows (recent). New rows are counted in whole cells. Otherwise, windows with different start
-// times would reveal when each row arrived.
+// coarseAges returns a table's row counts by age, given its total number of rows (all) and its
+// number of new rows (recent). The counts are rounded to fixed-size groups of rows (see
+// Reader.Coarse). With exact counts, requests with different start times could reveal when each row
+// arrived.
 func coarseAges(all, recent int) (a Ages) {
 	newer, cell := 0, cellRows[trainAndValidation]
 	for band := range a.Bands {

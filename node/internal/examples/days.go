@@ -18,10 +18,14 @@ var ErrNoKey = errors.New("a job with a window requires a key column, so that a 
 // dayFilter selects the rows whose keys first reached the node within a private job's window of
 // days.
 type dayFilter struct {
-	place   protect.DayIndex
-	keys    *schemas.Keys
-	user    int  // offset of the user column in a job's row; -1 for row-level privacy
-	counted bool // whether the per-block row counts are known
+	place protect.DayIndex
+	keys  *schemas.Keys
+	// user is the offset of the user column in a row of the job's schema. It is -1 if the job
+	// protects individual rows rather than users.
+	user int
+	// counted is true once the matching rows of every block have been counted, so that blocks
+	// without any can be skipped.
+	counted bool
 }
 
 // rowsIn returns the rows within a private job's window. Rows that were imported before the table
@@ -55,10 +59,10 @@ func (d *dayFilter) contains(row schemas.Row, m *store.Meta) bool {
 	return keyed
 }
 
-// split rewrites the user id in a job's row so that each user has a different id on each day. Each
-// user-day is then counted, sampled and clipped separately, and no history spans several days. If a
-// user were clipped across days, removing one day could change the gradient by twice the clipping
-// norm.
+// split rewrites the user id in a row so that each user has a different id on each day. Each
+// user-day is then counted, sampled and clipped separately, and no item history spans several days.
+// The privacy guarantee per day needs this: if a user's gradient were clipped across days, removing
+// one day could change it by twice the clipping norm.
 //
 // Ids are integers below 2^51. The new value stores the id in the mantissa and the day in the
 // exponent, so different (id, day) pairs never collide. Models do not read this column.

@@ -9,7 +9,9 @@ import (
 // an error if it does not fit. The weights are memory-mapped and are not charged. Reserving 0 bytes
 // frees the reservation.
 func (p *Pool) ReserveEncoder(digest string, bytes int64) error {
-	name := "encoder " + digest // cannot collide: model names contain no spaces
+	// Encoders are tracked in the same map as served models. Model names contain no spaces, so this
+	// key cannot collide with one.
+	name := "encoder " + digest
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.served, name)

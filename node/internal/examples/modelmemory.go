@@ -7,19 +7,19 @@ import (
 )
 
 // If the node owner has set a memory budget, all models share a fixed part of it. Served models
-// hold their memory for a long time, so work that does not fit alongside them is rejected. Tasks,
-// model loading and local training claim memory only temporarily, and wait for each other. Whether
-// work is rejected therefore never depends on timing.
+// occupy their memory for a long time, so work that does not fit alongside them is rejected. Tasks,
+// model loading and local training need memory only temporarily, so they wait for each other
+// instead of being rejected. As a result, whether work is rejected never depends on timing.
 
-// Served returns the memory in bytes that is charged to the given served model, and to all other
-// served models.
+// Served returns the memory, in bytes, that is reserved for serving the given model (own) and for
+// serving all other models (others).
 func (p *Pool) Served(model string) (own, others int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.served[model], p.allServed() - p.served[model]
 }
 
-// Serve sets the memory in bytes that is charged to a served model.
+// Serve records how many bytes of the memory budget a served model uses.
 func (p *Pool) Serve(model string, bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -75,12 +75,13 @@ type claim struct {
 	yield func() // asks the work to stop; may be nil
 }
 
-// Claim reserves memory for work on a model. It blocks until the bytes fit alongside the other
-// claims, or until there are no other claims. Claims are granted in order.
+// Claim temporarily reserves memory for work on a model. It blocks until the bytes fit alongside
+// the other reservations, or until there are no others. Reservations are granted in the order of
+// the calls.
 //
-// yield, which may be nil, is called when a later claim is waiting for this one. It must not block.
-// The caller must first check that the bytes fit in the budget at all, and must call done exactly
-// once.
+// yield is called to ask the work to stop when a later caller is waiting for its memory. It may be
+// nil, and must not block. The caller must first check that the bytes fit in the budget at all, and
+// must call done exactly once.
 func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
 	if !p.budget.Explicit {
 		return func() {}, nil
@@ -102,9 +103,10 @@ func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(
 	return func() { p.end(c) }, nil
 }
 
-// grant adds a claim if it can run now, and reports whether it did. Several claims run concurrently
-// only if together they do not reduce the memory that is available for rows. This keeps the order
-// of a round's examples independent of other work.
+// grant makes a memory reservation if it is possible now, and reports whether it did. Several
+// reservations may coexist only if together they leave the full memory for rows. Less memory for
+// rows would change the order of a round's examples, and its result would then depend on concurrent
+// work.
 func (p *Pool) grant(c *claim) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -139,7 +141,8 @@ func (p *Pool) end(c *claim) {
 	}
 }
 
-// modelBytes returns the memory that served models and claims currently use. p.mu must be held.
+// modelBytes returns the memory that is currently reserved for served models and for temporary work
+// on models. p.mu must be held.
 func (p *Pool) modelBytes() int64 {
 	bytes := p.allServed()
 	for _, c := range p.claims {

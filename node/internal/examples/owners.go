@@ -9,34 +9,41 @@ import (
 	"choir.example/internal/platform/memory"
 )
 
-// ownerReader reads rows in windows, which are batches that fit in memory. All rows of one row
-// owner are in the same window, in their stored order. Item histories and per-user clipping require
-// this. Each window contains the owners whose hashes lie in one range, and costs a full table scan.
-// If all rows fit in memory, there is a single window.
+// ownerReader reads a table in batches that fit in memory, called windows. All rows of one row
+// owner are in the same window, in their stored order, as item histories and per-user clipping
+// require. Owners are assigned to windows by ranges of a hash of their id. Filling each window
+// takes a full table scan. If all rows fit in memory, there is a single window.
 type ownerReader struct {
 	*rows
-	w           *window
-	singleOwner bool     // the window is known to be filled by a single owner's rows
+	w *window
+	// singleOwner is true if the buffer w is known to be full of one row owner's rows.
+	singleOwner bool
 	offset      int      // offset of the owner column in a row
-	hashes      []uint64 // owner hash of each row in the window
+	hashes      []uint64 // hashes holds the hash of the row owner's id for each row in the buffer w.
 	mine        []bool
-	share       float64 // fraction of the hash space that a new window covers
+	// share is the fraction of all row owners that each batch tries to load. It sets the width of
+	// the batch's range of hashes.
+	share float64
 
 	// pick selects the owners to read. If it is nil, all owners are read.
 	pick func(owner uint64) bool
-	// truncate drops those rows of an owner that do not fit in one window. If it is false, the
-	// window is enlarged instead, or reading fails if there is not enough memory.
+	// truncate decides what happens if one row owner has more rows than fit in the buffer. If it is
+	// true, the excess rows are dropped. Otherwise the buffer is enlarged, and reading fails if
+	// there is not enough memory for that.
 	truncate bool
 
-	seed, from uint64 // from is the first hash of the next window
+	// seed is mixed into the hashes of the row owners' ids. from is the lowest hash that the next
+	// batch covers.
+	seed, from uint64
 	done       bool
 }
 
-// ownerRowBytes is the per-row memory overhead for owner hashes, gathered histories and
-// schemas.Holdings.
+// ownerRowBytes is the extra memory per row that grouping rows by their owner needs. It covers the
+// owner's hash, the item histories and schemas.Holdings.
 const ownerRowBytes = 80
 
-// histories returns a reader that groups the rows by the owner column of the schema's histories.
+// histories returns a reader that keeps each row owner's rows together, so that the schema's item
+// history columns can be computed from them.
 func (s *rows) histories() (*ownerReader, error) {
 	all, by := countAll(s.snapshot), ""
 	maxRows, place := int(min(s.maxBytes/2/(s.rowBytes()+ownerRowBytes), int64(all))), -1
@@ -57,9 +64,9 @@ func (s *rows) histories() (*ownerReader, error) {
 	return s.byOwner(place, maxRows, float64(all)), nil
 }
 
-// checkRows is called for n rows that exceed the usual memory limit for rows. It allows them to be
-// loaded at once if the node owner has set no memory budget and the machine has enough memory.
-// Otherwise it returns an error.
+// checkRows is called when n rows must be loaded at once but exceed the usual memory limit for
+// rows. It allows this if the node owner has set no memory budget and the machine has enough
+// memory. Otherwise it returns an error.
 func (s *rows) checkRows(what string, n int, otherwise string) error {
 	b, need := s.pool.budget, int64(n)*(s.rowBytes()+ownerRowBytes)
 	if fits, _ := memory.Fits(need); fits && !b.Explicit {
@@ -69,8 +76,9 @@ func (s *rows) checkRows(what string, n int, otherwise string) error {
 	return b.memoryError(fmt.Sprintf("%s %d rows at once", what, n), need, enough, otherwise)
 }
 
-// byOwner returns an ownerReader whose windows hold up to maxRows rows. place is the offset of the
-// owner column, and expected is the estimated total number of rows.
+// byOwner returns a reader that loads up to maxRows rows at a time and keeps each row owner's rows
+// together. place is the offset of the owner column, and expected is the estimated total number of
+// rows.
 func (s *rows) byOwner(place, maxRows int, expected float64) *ownerReader {
 	o := &ownerReader{rows: s, w: newWindow(max(maxRows, 1), s.values), offset: place, share: 1}
 	if expected > float64(maxRows) {
@@ -79,14 +87,14 @@ func (s *rows) byOwner(place, maxRows int, expected float64) *ownerReader {
 	return o
 }
 
-// targetFill is the fraction of a window's capacity that the reader aims to fill. If a window
-// overflows, a quarter of its owners are deferred to the next window.
+// targetFill is the fraction of its buffer that an ownerReader aims to fill with each batch. If the
+// buffer overflows anyway, about a quarter of the row owners in it are deferred to the next batch.
 const targetFill = .9
 
-// begin starts a pass. The seed decides which owners share a window.
+// begin starts a pass over the rows. The seed decides which row owners are read in the same batch.
 func (o *ownerReader) begin(seed uint64) { o.seed, o.from, o.done = seed, 0, false }
 
-// fill reads the next window.
+// fill scans the table and loads the rows of the next batch of row owners into the buffer.
 func (o *ownerReader) fill() error {
 	o.w.reset()
 	o.hashes, o.mine, o.tags, o.singleOwner = o.hashes[:0], o.mine[:0], o.tags[:0], false
@@ -128,7 +136,8 @@ func (o *ownerReader) fill() error {
 	return nil
 }
 
-// widen reads the window again, enlarged to hold an owner with n rows.
+// widen is called if a single row owner has n rows, which is more than the buffer holds. It
+// enlarges the buffer and reads the batch again.
 func (o *ownerReader) widen(n int) error {
 	if err := o.checkRows("the history of one customer requires loading", n,
 		"leave the owner column empty in rows that belong to no customer"); err != nil {
@@ -138,8 +147,10 @@ func (o *ownerReader) widen(n int) error {
 	return o.fill()
 }
 
-// narrow shrinks the hash range of a full window, to make space for a row with hash h. It returns
-// the new end of the range. The end is unchanged if all rows have the same owner.
+// narrow frees space when the buffer is full and another row, whose owner has hash h, must be
+// added. It defers the row owners with the highest hashes to the next batch, and returns the
+// highest hash that the current batch still covers. If all rows have the same owner, nothing can be
+// deferred, and it returns to unchanged.
 func (o *ownerReader) narrow(h, to uint64) uint64 {
 	bottom, top := min(h, o.hashes[0]), max(h, o.hashes[0])
 	if !o.singleOwner {
@@ -160,7 +171,9 @@ func (o *ownerReader) narrow(h, to uint64) uint64 {
 			tags = tags[1:]
 		}
 		if h <= to {
-			o.w.add(all[i]) // safe in place: rows only move towards the front
+			// The rows are compacted within the same buffer. This is safe because they only move
+			// towards its front.
+			o.w.add(all[i])
 			o.hashes[kept], o.mine[kept] = h, o.mine[i]
 			kept++
 		}
@@ -169,8 +182,9 @@ func (o *ownerReader) narrow(h, to uint64) uint64 {
 	return to
 }
 
-// gathered fills in the histories of the window's rows and returns the selected rows. The window
-// must be refilled before it is used again.
+// gathered computes the item history columns of the buffered rows. It returns the selected rows,
+// omitting those that were loaded only to build the histories. This modifies the buffer, so call
+// fill before using it again.
 func (o *ownerReader) gathered() []schemas.Row {
 	all := o.w.rows
 	o.schema.Gather(all)
@@ -183,13 +197,13 @@ func (o *ownerReader) gathered() []schemas.Row {
 	return kept
 }
 
-// ownerID returns a unique id for an owner value. A row without an owner is treated as its own
-// owner, identified by its row number.
+// ownerID returns a unique id for a value of the owner column. If the value is missing, the row is
+// treated as having an owner of its own, identified by the row number.
 func ownerID(value float64, number uint64) uint64 {
 	switch {
 	case math.IsNaN(value):
 		return 0x7ff8<<48 | number
-	case value == 0: // +0 or -0
+	case value == 0: // +0 and -0 have different bits, but are the same owner.
 		return 0
 	}
 	return math.Float64bits(value)

@@ -19,12 +19,15 @@ type Pool struct {
 
 	budget Budget
 
-	sem   chan struct{} // held by the first waiting claim; later claims queue on it
-	freed chan struct{} // signals that a claim has ended; has capacity 1
+	// sem serialises calls to Claim. The first caller holds it while waiting for memory, and later
+	// callers queue behind it.
+	sem   chan struct{}
+	freed chan struct{} // freed signals that a memory reservation has ended. It has capacity 1.
 
 	mu     sync.Mutex // guards the fields below and tableCache.bytes
 	caches map[*store.Store]*tableCache
-	served map[string]int64 // memory in bytes, keyed by model name
+	// served holds the memory, in bytes, that is reserved for each served model.
+	served map[string]int64
 	claims []*claim
 }
 
@@ -32,16 +35,23 @@ type Pool struct {
 type tableCache struct {
 	key      string
 	revision uint64
-	changes  bool // whether the table changed since the last training with this key
-	sets     map[store.Part]*exampleSet
-	cache    fedavg.Cache // derived from the training examples
-	streamed bool         // the cache field is for streamed examples, so it survives row changes
-	tallied  bool         // the bytes field includes the per-example state of tally-based training
+	// changes is true if the table's rows have changed since the last training with the same
+	// schema, statistics and row selection.
+	changes bool
+	sets    map[store.Part]*exampleSet
+	cache   fedavg.Cache // data that training derives from the examples
+	// streamed is true if the cache field was built from streamed examples. Such a cache is kept
+	// when the table's rows change.
+	streamed bool
+	// tallied is true once the bytes field includes the per-example state of a model that learns
+	// from sums over its examples, such as trees.
+	tallied bool
 
-	order *timeOrder // survives changes to the key and the rows
+	// order is the table's index by time. It is kept when the cached examples are dropped.
+	order *timeOrder
 
 	bytes int64
-	stop  func() bool // unregisters the erasure callback
+	stop  func() bool // stop unregisters the callback that drops this cache when rows are erased.
 }
 
 // NewPool returns an empty pool.
@@ -90,8 +100,9 @@ func (p *Pool) Round(table *store.Store, schema *schemas.Schema) (*Reader, error
 	return r, nil
 }
 
-// Background is like Round, but for the node's own model comparisons. The reader gets a smaller
-// share of the budget, and the pool does not cache its examples.
+// Background is like Round, but returns a reader for work outside rounds, such as comparing models
+// on the node's own rows. The reader gets a smaller share of the budget, and the pool does not
+// cache its examples.
 func (p *Pool) Background(table *store.Store, schema *schemas.Schema) (*Reader, error) {
 	return p.reader(table, schema, p.forRows()/4)
 }

@@ -13,8 +13,8 @@ import (
 //
 // Each user contributes at most their first MaxRowsPerUser rows. That limit depends only on the
 // memory budget and the schema, so one user's contribution does not depend on other users' rows.
-// All rows are read at once only if their total is within the same limit, so no user can exceed it
-// in that case either.
+// The limit also holds when all rows are loaded at once, because that happens only if the total
+// number of rows is within it.
 type Private struct {
 	*rows
 	privacy    fedavg.Privacy
@@ -49,8 +49,8 @@ func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, e
 	return &Private{s, p, r.MaxRowsPerUser()}, nil
 }
 
-// users returns a reader that keeps all rows of each user in one window. The share argument is the
-// expected fraction of users that will be selected.
+// users returns a reader that keeps all rows of each user in the same batch. The share argument is
+// the expected fraction of users that will be selected.
 func (p *Private) users(share float64) *ownerReader {
 	place, _ := p.schema.Place(p.privacy.User)
 	o := p.byOwner(place, min(p.maxPerUser, p.n), share*float64(p.n))
@@ -58,7 +58,8 @@ func (p *Private) users(share float64) *ownerReader {
 	return o
 }
 
-// eachUserWindow calls do for each window of a pass.
+// eachUserWindow makes one pass over the rows, and calls do with each batch. A user's rows are
+// never split across batches.
 func eachUserWindow(o *ownerReader, do func([]schemas.Row)) error {
 	for o.begin(0); !o.done; {
 		if err := o.fill(); err != nil {
@@ -106,7 +107,7 @@ func (p *Private) Train(
 		var all []schemas.Row
 		var err error
 		if user != "" {
-			// all rows fit in one window
+			// All rows fit in one batch, so the callback runs only once.
 			err = eachUserWindow(p.users(1), func(rows []schemas.Row) { all = rows })
 		} else {
 			err = p.inOrder(p.n, func(rows []schemas.Row) error { all = rows; return nil })
@@ -124,11 +125,12 @@ func (p *Private) Train(
 	return nil
 }
 
-// adder receives sampled examples. See model.Private.
+// adder is a callback that receives the examples that were sampled for a DP-SGD step. See
+// model.Private.
 type adder = func(x, y []float32, units [][]int32)
 
-// drawRows samples the rows one block at a time. Each row is drawn independently, so the result is
-// the same as sampling from all rows at once.
+// drawRows returns a function that samples the rows for one DP-SGD step, one block at a time. Each
+// row is drawn independently, so the result is the same as sampling from all rows at once.
 func (p *Private) drawRows(stats *schemas.Statistics, sample func(int) []int32) func(adder) error {
 	width := stats.Schema().Features()
 	w := newWindow(family.ChunkRows(max(width, 2*p.values)), p.values)

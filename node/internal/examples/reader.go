@@ -32,22 +32,29 @@ type Reader struct {
 	snapshot *store.Snapshot
 	schema   *schemas.Schema
 	conversion
-	second   conversion // see Intersect
-	values   int        // number of values per row
+	// second is the conversion to another reader's schema. Rows that it rejects are skipped too;
+	// see Intersect.
+	second   conversion
+	values   int // number of values per row
 	gathers  bool
 	maxBytes int64 // memory limit for rows and examples
 	cache    *tableCache
-	shared   bool               // true if the cache field is registered in the pool
-	limits   map[store.Part]int // see Limit
-	minRows  map[store.Part]int // see SetMinRows
+	// shared is true if the pool keeps this reader's cache for later rounds.
+	shared  bool
+	limits  map[store.Part]int // maximum number of rows per split; see Limit
+	minRows map[store.Part]int // minimum number of rows per split; see SetMinRows
 
-	train, eval    review.Window
-	since          int64 // see NewSince
-	arrived        int64 // see ArrivedSince
-	excludeTrained bool  // see ExcludeTrained
-	coarse         bool  // see Coarse
+	train, eval review.Window
+	// since is the Unix time, in milliseconds, after which Ages counts a row as new.
+	since int64
+	// arrived is a Unix time in seconds. Validation rows that arrived earlier are skipped.
+	arrived int64
+	// excludeTrained is true if validation rows that private jobs train on are skipped.
+	excludeTrained bool
+	coarse         bool // whether rows are selected in fixed-size groups; see Coarse
 	order          *timeOrder
-	bands          []stamp // see bandStarts
+	// bands caches the result of bandStarts: the boundaries between groups of rows of similar age.
+	bands []stamp
 
 	batch store.Batch
 
@@ -70,8 +77,10 @@ func (c *conversion) isLossy() bool { return c.terms != nil && !c.terms.Keep() }
 // exampleSet holds the cached examples of one split, either as features (x and y) or as rows.
 // Streamed examples have no exampleSet.
 type exampleSet struct {
-	x, y       []float32
-	ownedItems [][]int32 // see task.LeaveOut
+	x, y []float32
+	// ownedItems lists, for each example, the items that the customer already has. They are
+	// excluded from recommendations.
+	ownedItems [][]int32
 	rows       []schemas.Row
 }
 
@@ -101,8 +110,8 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
-	// Identical schemas need no conversion, unless the model's inputs are texts. In that case the
-	// conversion skips rows that store only hashes.
+	// Identical schemas need no conversion, unless the model's inputs are texts. Older rows may
+	// store only hashes of their texts, and the conversion is then needed to skip those rows.
 	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs:
 	case store.Misfit(own, schema) != "":
 		return nil, &ReadError{fmt.Errorf("the table's rows do not match schema %s: %s",
@@ -179,9 +188,10 @@ func (r *Reader) used(part store.Part) (*rows, error) {
 	return s, err
 }
 
-// Statistics sums the statistics of at most maxRows training rows, normally the first ones. If
-// there are more than DefaultMaxRows rows, or the run has a window, it uses evenly spaced rows
-// instead, because the first rows may all be from one year or one class.
+// Statistics computes the sums for the column statistics from at most maxRows training rows. It
+// normally uses the first rows. It uses evenly spaced rows instead if there are more than
+// DefaultMaxRows rows, or if the run trains on recent rows only. In those cases the first rows may
+// be unrepresentative, for example all from one year or one class.
 func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err error) {
 	s, err := r.used(store.Train)
 	if err != nil {
@@ -209,9 +219,9 @@ func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err erro
 	return sums, summed, err
 }
 
-// Train stores the training examples and their cache in the work argument. The tally argument is
-// true if the model learns from sums over its examples, as trees do. Such a model reads the
-// examples in order and caches some state for each example.
+// Train sets up the work argument with the training examples and their cache. Set tally if the
+// model learns from sums over its examples, as trees do. Such a model reads the examples in order
+// and caches some state for each example.
 func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool) error {
 	k := r.cacheFor(stats)
 	s, err := r.used(store.Train)
@@ -226,10 +236,14 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 		each += each/2 + 16 + 4*int64(r.schema.Classes())
 	}
 	kept, n, changes := k.sets[store.Train], int64(s.n), k.changes
-	k.changes = false // the table may not change again before the next round
+	// Reset the flag, so that the next round can cache the examples in memory if the table has
+	// stopped changing.
+	k.changes = false
 	switch {
 	case kept != nil:
-	// a tally of a changing table streams, to keep its cache
+	// Load all features into memory if they fit. The exception is a model that caches state for
+	// each example (tally) while the table keeps changing. Its examples are streamed instead,
+	// because only then does that state survive changes to the table.
 	case n*each <= room && !(tally && changes):
 		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)
@@ -281,7 +295,9 @@ func (r *Reader) Evaluate(
 		}
 		n, room := int64(s.n), r.maxBytes/4
 		bytes := n*(4*int64(stats.Schema().Features())+28) + min(4*n*int64(outputs), 16*mib)
-		if r.gathers { // leave memory for a batch of histories and the items that customers already have
+		// The schema has item histories. Leave memory for building them, and for the lists of items
+		// that customers already have.
+		if r.gathers {
 			room, bytes = r.maxBytes/8, bytes+8*int64(r.snapshot.Count(store.Train))
 		}
 		if bytes > room {
@@ -371,7 +387,7 @@ func (s *rows) matrix(stats *schemas.Statistics, held bool) (*exampleSet, error)
 	return m, nil
 }
 
-// copied returns copies of the rows.
+// copied loads all selected rows into memory, without converting them to features.
 func (s *rows) copied() (*exampleSet, error) {
 	w := newWindow(s.n, s.values)
 	err := s.each(false, func(rows []schemas.Row, _ [][]int32) error {
@@ -383,6 +399,6 @@ func (s *rows) copied() (*exampleSet, error) {
 	return &exampleSet{rows: w.rows}, err
 }
 
-// MaxErasureRetries is the maximum number of attempts at a piece of work that concurrent erasures
-// keep interrupting.
+// MaxErasureRetries limits how often work on a table is attempted. The work must start again
+// whenever rows are erased while it is running.
 const MaxErasureRetries = 20

@@ -17,27 +17,37 @@ type rows struct {
 	selection
 	days *dayFilter // nil unless a private job reads only recent days
 
-	stamped bool  // if true, the read method always sets the at field
-	at      stamp // stamp of the row that the read method is visiting
-	// tag is an optional function that labels each row. When the methods each and inOrder pass a
-	// batch of rows to their callback, tags holds the label of every row in the batch.
+	// stamped makes the read method set the at field for every selected row, even if the filter
+	// does not need it.
+	stamped bool
+	// at is the position in time order of the row that the read method is currently passing to its
+	// callback.
+	at stamp
+	// tag is an optional function that classifies a row by its position in time order. While a
+	// callback of each or inOrder processes a batch of rows, tags holds the result for every row in
+	// that batch.
 	tag  func(stamp) uint8
 	tags []uint8
 
-	block, index int   // position of the row that the read method is visiting
-	asTexts      bool  // makes withVectors leave texts unencoded
-	encodeErr    error // first error from withVectors
+	// block and index locate the row that the read method is currently passing to its callback.
+	block, index int
+	// asTexts is true if texts are left as they are instead of being replaced with their vectors.
+	asTexts   bool
+	encodeErr error // first error from replacing texts with vectors
 }
 
 // filter selects rows of a table.
 type filter struct {
-	part  store.Part // a split or trainAndValidation; empty selects a private job's rows
-	from  stamp      // stamp of the oldest selected row
-	first int64      // earliest selected arrival time
-	until int64      // latest selected arrival time
-	raw   bool       // if true, rows are neither converted to nor filtered by the job's schema
+	// part is the split to select, or trainAndValidation for both. If it is empty, the filter
+	// selects the rows that a private job trains on.
+	part  store.Part
+	from  stamp // rows before this point in time order are skipped
+	first int64 // earliest selected arrival time
+	until int64 // latest selected arrival time
+	raw   bool  // if true, rows are neither converted to nor filtered by the job's schema
 
-	// minimum position for rows that arrived exactly at the earliest selected time
+	// firstPosition breaks ties among the rows that arrived exactly at the time first. Only those
+	// at this storage position or a later one are selected.
 	firstPosition uint64
 }
 
@@ -151,8 +161,8 @@ func (r *Reader) count(f filter) (*rows, error) {
 	return s, nil
 }
 
-// countIn returns the number of a block's rows in a split. The part argument has the same meaning
-// as filter.part.
+// countIn returns how many rows of a block belong to a split. If part is empty, it counts the rows
+// that a private job trains on.
 func (r *Reader) countIn(block int, part store.Part) int {
 	switch {
 	case part == "" && !r.snapshot.TrainsPrivately(block), r.wasTrainedOn(block, part):
@@ -163,9 +173,9 @@ func (r *Reader) countIn(block int, part store.Part) int {
 	return r.snapshot.CountIn(block, part)
 }
 
-// read invokes the callback for each selected row of a block, with the mine argument set to true.
-// If the schema has item histories, it also invokes the callback for the unselected rows, with mine
-// set to false. A row is valid only during the call.
+// read calls each for every selected row of a block, with mine set to true. Item histories are
+// built from all rows. If the schema has such histories, read therefore also passes the unselected
+// rows, with mine set to false. A row is valid only during the call.
 func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	if s.part == "" && !s.snapshot.TrainsPrivately(block) {
 		return nil
@@ -222,8 +232,8 @@ type ReadError struct{ error }
 
 func (e *ReadError) Unwrap() error { return e.error }
 
-// inOrder calls do with the rows in stored order, at most maxRows at a time. It does not fill in
-// histories.
+// inOrder calls do with the rows in stored order, at most maxRows at a time. It does not compute
+// item history columns.
 func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	w, failed := newWindow(min(maxRows, s.n), s.values), error(nil)
 	flush := func() {
@@ -279,10 +289,10 @@ func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error)
 	return nil
 }
 
-// inOrderBytes is the window size for passes that do not shuffle or group rows.
+// inOrderBytes is the size of the row buffer for passes that do not shuffle or group rows.
 const inOrderBytes = 2 * mib
 
-// rowBytes returns the memory that one row uses in a window.
+// rowBytes returns the memory that one row uses in a row buffer.
 func (r *Reader) rowBytes() int64 { return 8*int64(r.values) + 24 }
 
 // rowsThatFit returns how many rows fit in the given number of bytes. The result is at least 1.
@@ -301,7 +311,7 @@ func newWindow(rows, values int) *window {
 func (w *window) reset()     { w.values, w.rows = w.values[:0], w.rows[:0] }
 func (w *window) full() bool { return len(w.rows) == cap(w.rows) }
 
-// add copies a row, and reports whether the window is full now.
+// add copies a row into the buffer, and reports whether the buffer is now full.
 func (w *window) add(row schemas.Row) bool {
 	at := len(w.values)
 	w.values = append(w.values, row...)

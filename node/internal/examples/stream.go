@@ -9,23 +9,25 @@ import (
 )
 
 // stream is a model.Source that streams rows from the store. A shuffled pass loads blocks from
-// across the table into a window and shuffles the window (Xu et al. 2022, "In-Database Machine
-// Learning with CorgiPile"). Unlike CorgiPile, it stratifies the blocks, so that each window gets
+// across the table into a buffer and shuffles the buffer (Xu et al. 2022, "In-Database Machine
+// Learning with CorgiPile"). Unlike CorgiPile, it stratifies the blocks, so that each buffer gets
 // an equal share from every region of the table. A table that is sorted by time or label therefore
 // trains like a shuffled one.
 type stream struct {
 	*rows
-	stats  *schemas.Statistics
-	width  int
-	owners *ownerReader // nil unless the schema has histories
-	w      *window      // used if owners is nil
+	stats *schemas.Statistics
+	width int
+	// owners reads the rows grouped by row owner. It is nil unless the schema has item histories.
+	owners *ownerReader
+	w      *window // row buffer, used if owners is nil
 
 	rng    *rand.Rand    // nil for a pass in stored order
 	blocks []int32       // blocks not yet read in this pass
-	left   []schemas.Row // unread rows of the current window
+	left   []schemas.Row // rows in the buffer that have not been read yet
 }
 
-// shuffleBytes is the maximum window size for a shuffled pass. It holds a few hundred blocks.
+// shuffleBytes is the maximum size of the buffer in which streamed rows are shuffled. It is enough
+// for a few hundred blocks of rows.
 const shuffleBytes = 16 * mib
 
 func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
@@ -38,8 +40,8 @@ func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
 
 func (s *stream) Len() int { return s.n }
 
-// Room returns the memory that tally-based training may use to cache its per-example state. This is
-// the memory that the stream does not need for its window of rows.
+// Room returns the memory that a model such as trees may use to cache state for each example. This
+// is the memory that the stream does not need for its row buffer.
 func (s *stream) Room() int64 { return s.maxBytes / 2 }
 
 func (s *stream) Begin(rng *rand.Rand) {
@@ -70,9 +72,9 @@ func (s *stream) Begin(rng *rand.Rand) {
 	}
 }
 
-// spread orders the blocks so that each window gets blocks from across the table. With n windows,
-// it divides the blocks into consecutive runs of n blocks, and assigns one random block from each
-// run to each window.
+// spread orders a table's blocks for a shuffled pass that loads them in n batches (windows). Each
+// batch should get blocks from across the whole table. spread therefore divides the blocks into
+// consecutive runs of n blocks, and assigns one random block from each run to each batch.
 func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 	shuffle := func(b []int32) { rng.Shuffle(len(b), func(i, j int) { b[i], b[j] = b[j], b[i] }) }
 	for run := range slices.Chunk(blocks, windows) {
@@ -84,7 +86,9 @@ func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 		for i := first; i < len(blocks); i += windows {
 			order = append(order, blocks[i])
 		}
-		shuffle(order[from:]) // actual window boundaries may not align with these groups
+		// Shuffle within each group too. The buffer is filled by number of rows, so a batch may end
+		// in the middle of a group.
+		shuffle(order[from:])
 	}
 	return order
 }
@@ -110,7 +114,7 @@ func (s *stream) Read(x, y []float32) error {
 	return nil
 }
 
-// fill reads the next window, which may be empty.
+// fill loads the next batch of rows, which may be empty.
 func (s *stream) fill() error {
 	switch o := s.owners; {
 	case o == nil && len(s.blocks) > 0:

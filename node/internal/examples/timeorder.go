@@ -9,15 +9,15 @@ import (
 	"choir.example/node/store"
 )
 
-// stamp is a row's position in time order. Stamps are unique, and a row's stamp does not change
-// when other rows are added or modified.
+// stamp is the key by which rows are sorted in time order. Each row has a unique stamp, which does
+// not change when other rows are added or modified.
 type stamp struct {
 	time     int64  // Unix seconds: the row's own time if plausible, otherwise its arrival time
 	arrived  int64  // when the row first reached the node
 	position uint64 // the block's position and the row's index in the block
 }
 
-// Lower and upper bounds for the stamps of all rows.
+// earliest and latest sort before and after every row in time order.
 var (
 	earliest = stamp{time: math.MinInt64}
 	latest   = stamp{time: math.MaxInt64}
@@ -32,32 +32,37 @@ func (a stamp) compare(b stamp) int {
 
 func (a stamp) before(b stamp) bool { return a.compare(b) < 0 }
 
-// next returns the first stamp after a.
+// next returns the position in time order that immediately follows a.
 func (a stamp) next() stamp { return stamp{a.time, a.arrived, a.position + 1} }
 
 func newestFirst(a, b stamp) int { return b.compare(a) }
 
-// span holds the bounds of the stamps in a block.
+// span holds the range of times that the rows of one block cover.
 type span struct {
 	oldest, newest stamp
 	first, last    int64 // earliest and latest arrival times
-	estimated      bool  // some arrival times were taken from earlier rows
+	// estimated is true if some rows have implausible arrival times, which were replaced with those
+	// of earlier rows.
+	estimated bool
 }
 
 // timeOrder is a block-level index of a table's rows by time. It stores nothing per row, and after
 // the table changes only the changed blocks need to be read.
 type timeOrder struct {
-	column     string // name of the time column; empty if there is none
-	offset     int    // offset of the time column in a row
-	revision   uint64
-	blocks     []store.BlockVersion
-	spans      map[store.BlockVersion]span // computed on demand
-	starts     map[windowKey]windowStart
-	selections map[selectionKey]*selection // cached; valid only for these blocks
-	// horizon is the latest plausible arrival time. Later times come from an incorrect clock. It is
-	// 0 while the system clock is not set.
+	column   string // name of the time column; empty if there is none
+	offset   int    // offset of the time column in a row
+	revision uint64
+	blocks   []store.BlockVersion
+	spans    map[store.BlockVersion]span // computed on demand
+	starts   map[windowKey]windowStart
+	// selections caches the results of rowsOf. It is cleared when the table changes.
+	selections map[selectionKey]*selection
+	// horizon is the latest plausible arrival time, in Unix seconds. A later arrival time must have
+	// come from an incorrect clock. horizon is 0 while the system clock is not set.
 	horizon int64
-	before  map[int]int64 // last plausible arrival before each block; computed on demand
+	// before caches, for each block, the last plausible arrival time among the rows stored before
+	// that block.
+	before map[int]int64
 }
 
 // follow updates the index for a new snapshot and drops cached entries that are no longer valid.
@@ -78,7 +83,9 @@ func (o *timeOrder) follow(sn *store.Snapshot) {
 		horizon = now + day
 	}
 	switch {
-	case o.spans == nil || o.column != column || o.horizon-horizon > day: // the clock was set back
+	// Start a new index if there is none yet, if the time column has changed, or if the clock was
+	// set back by more than a day.
+	case o.spans == nil || o.column != column || o.horizon-horizon > day:
 		*o = timeOrder{starts: map[windowKey]windowStart{}}
 	case horizon-o.horizon <= day && o.revision == sn.Revision() && slices.Equal(o.blocks, blocks):
 		return
@@ -110,7 +117,9 @@ const (
 // arrivalOf returns when a row first reached the node, and whether that time is plausible.
 func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
 	at = m.Arrived
-	if m.FirstSeen > day { // otherwise FirstSeen was lost in a restore
+	// A FirstSeen near zero means that the time was lost when a backup was restored. Arrived is
+	// used in that case.
+	if m.FirstSeen > day {
 		at = min(m.FirstSeen, at)
 	}
 	return at, o.horizon == 0 || at >= minPlausibleTime && at <= o.horizon
@@ -139,7 +148,8 @@ func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
 	}
 	var earlier store.Batch
 	for b := block - 1; b >= 0 && at == 0 && !known; b-- {
-		if r.snapshot.Read(b, &earlier) == nil { // a damaged block is reported when its rows are needed
+		// Skip a damaged block. The error is reported later, when the block's rows are needed.
+		if r.snapshot.Read(b, &earlier) == nil {
 			at = o.lastArrival(earlier.Meta)
 		}
 		if at == 0 {
@@ -150,15 +160,18 @@ func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
 	return at
 }
 
-// stampOf returns the stamp of row i of a block. It uses the row's own time, with these exceptions:
+// stampOf returns the position in time order of row i of a block. It normally uses the value in the
+// row's time column, and falls back to the time at which the row arrived. There are these special
+// cases:
 //
 //   - A time near 1970 is a counter or a placeholder, and is ignored. Other old times are trusted,
-//     unlike in expiry, because archived rows must not count as recent.
-//   - A time that is later than the arrival by more than any time zone offset is wrong, and is
-//     ignored.
+//     so that rows imported from an archive do not count as recent. (Row expiry differs in this
+//     respect.)
+//   - A time that is more than a day after the row's arrival cannot be explained by time zones, and
+//     is ignored.
 //   - A row with an implausible arrival time gets the arrival time of the row stored before it.
-//   - A feedback row is never older than its arrival, since its time column may refer to something
-//     else, such as the customer's first visit.
+//   - A row that comes from feedback on a prediction is never dated before its arrival. Its time
+//     column may refer to something else, such as the customer's first visit.
 func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	o, m := r.order, &rows.Meta[i]
 	at, plausible := o.arrivalOf(m)
@@ -182,7 +195,7 @@ func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	return s
 }
 
-// spanOf returns the span of a non-empty block.
+// spanOf returns the range of times that the rows of a block cover. The block must not be empty.
 func (r *Reader) spanOf(block int) (span, error) {
 	version := r.order.blocks[block]
 	s, known := r.order.spans[version]
@@ -209,18 +222,21 @@ func (r *Reader) spanOf(block int) (span, error) {
 	return s, nil
 }
 
-// maxSampleStamps is the maximum number of stamps held in memory at once.
+// maxSampleStamps is the maximum number of row timestamps that a sample holds in memory.
 const maxSampleStamps = 1 << 15
 
-// sample holds the stamps of evenly spaced rows within a range of stamps.
+// sample holds the timestamps of evenly spaced rows within a time range. It is used to find the nth
+// newest row without sorting the whole table.
 type sample struct {
 	stamps []stamp // newest first
-	inside int     // number of rows in the range; equals len(stamps) if the sample is complete
-	newer  int     // number of rows after the range
+	// inside is the number of rows in the time range. It equals len(stamps) if every row was
+	// sampled.
+	inside int
+	newer  int // number of rows that are newer than the time range
 }
 
-// sample returns a sample of the stamps in the range [from, to). It reads only the blocks that
-// overlap the range.
+// sample returns a sample of the timestamps of the rows in the time range [from, to). It reads only
+// the blocks that overlap the range.
 func (s *rows) sample(from, to stamp) (m sample, err error) {
 	stride := 1
 	take := func(_ schemas.Row, mine bool) {
@@ -266,8 +282,9 @@ func (m sample) index(n int) int {
 	return int(int64(n-1) * int64(len(m.stamps)) / int64(m.inside))
 }
 
-// nth returns the stamp of the nth newest row, counting from 1. Each pass narrows the search range
-// by a factor of about 40 (Floyd and Rivest 1975, "Expected time bounds for selection").
+// nth returns the timestamp of the nth newest row, counting from 1. It samples the rows repeatedly,
+// and each pass narrows the search range by a factor of about 40 (Floyd and Rivest 1975, "Expected
+// time bounds for selection").
 func (s *rows) nth(n int) (stamp, error) {
 	outerFrom, outerTo, err := s.bounds(n)
 	for from, to := outerFrom, outerTo; err == nil; {
@@ -283,7 +300,10 @@ func (s *rows) nth(n int) (stamp, error) {
 		case len(m.stamps) == m.inside:
 			return m.stamps[n-m.newer-1], nil
 		default:
-			const margin = 360 // four standard deviations of a rank in a full sample
+			// The wanted row's index in the sample is only an estimate, so keep this many sampled
+			// rows on each side. This is four standard deviations of the estimate in a sample of
+			// the maximum size.
+			const margin = 360
 			outerFrom, outerTo = from, to
 			i := m.index(n - m.newer)
 			if i+margin < len(m.stamps) {
@@ -297,8 +317,9 @@ func (s *rows) nth(n int) (stamp, error) {
 	return stamp{}, err
 }
 
-// bounds uses the block spans to find a range of stamps that contains the nth newest row. If the
-// table is nearly sorted by time, the range covers only a few blocks.
+// bounds returns a time range that contains the nth newest row. It uses only the oldest and newest
+// timestamp of each block. If the table is nearly sorted by time, the range covers only a few
+// blocks.
 func (s *rows) bounds(n int) (from, to stamp, _ error) {
 	type end struct {
 		stamp

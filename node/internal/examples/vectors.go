@@ -27,9 +27,9 @@ func encodedColumns(schema *schemas.Schema) (all []encodedColumn) {
 	return all
 }
 
-// withVectors replaces the texts with their vectors in the row that the read method is visiting. It
-// is a separate step so that only rows that become examples incur the cost. If it fails, the read
-// method returns the error.
+// withVectors replaces the texts in a row with their vectors. It must be called from the callback
+// of the read method, which returns any error. It is a separate step so that vectors are looked up
+// only for rows that become examples.
 func (s *rows) withVectors(row schemas.Row) schemas.Row {
 	for i := 0; i < len(s.encoded) && s.encodeErr == nil && !s.asTexts; i++ {
 		s.encodeErr = s.putVector(&s.encoded[i], row)
@@ -70,7 +70,8 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	if s.watched != nil {
 		ctx = s.watched()
 	}
-	// If Want fails, the vectors are still computed, but they are not cached.
+	// Ask the table to cache these vectors. If that fails, they are still computed below, but are
+	// not cached.
 	_, _ = embedding.Want(ctx, s.table, s.schema)
 	block, err := s.pool.Backlog.Encode(ctx, s.snapshot, s.block, &s.batch, e)
 	if errors.Is(err, embedding.ErrNotSaved) {

@@ -10,13 +10,13 @@ import (
 	"choir.example/node/store"
 )
 
-// SetWindows sets the training window (train), which restricts the training rows, and the
-// evaluation window (judge), which restricts the validation rows. Item histories are still built
-// from all rows. Reader.Private ignores both windows.
+// SetWindows restricts the reader to recent rows. The train argument selects the training rows, and
+// judge selects the validation rows. Item histories are still built from all rows. Reader.Private
+// ignores both windows.
 //
-// A window starts at the same point in time order for both splits. Rows that arrive later but have
-// older times, such as a backfill, therefore stay outside it. If a window has too few rows of a
-// split, it starts earlier for that split; see SetMinRows.
+// A window starts at a fixed point in time order, which is the same for both splits. Rows that are
+// imported later but have older times, such as a backfill, therefore stay outside it. If a window
+// has too few rows of a split, it starts earlier for that split; see SetMinRows.
 func (r *Reader) SetWindows(train, judge review.Window) {
 	r.train, r.eval, r.since = train, judge, judge.At
 }
@@ -25,8 +25,8 @@ func (r *Reader) SetWindows(train, judge review.Window) {
 // the evaluation window's reference time (review.Window.At).
 func (r *Reader) NewSince(ms int64) { r.since = ms }
 
-// SetMinRows sets the minimum number of rows of a split that a window contains, provided that the
-// table has enough. The default is 1.
+// SetMinRows sets the minimum number of rows of a split that the reader selects. If the window of
+// recent rows has fewer, it is extended to older rows as far as the table allows. The default is 1.
 func (r *Reader) SetMinRows(part store.Part, rows int) {
 	if r.minRows == nil {
 		r.minRows = map[store.Part]int{}
@@ -34,8 +34,8 @@ func (r *Reader) SetMinRows(part store.Part, rows int) {
 	r.minRows[part] = rows
 }
 
-// ArrivedSince makes the reader skip validation rows that arrived before t, regardless of
-// SetMinRows. It must not be used with a coarse reader.
+// ArrivedSince makes the reader skip validation rows that arrived before t, even if fewer rows
+// remain than SetMinRows requires. It must not be combined with Coarse.
 func (r *Reader) ArrivedSince(t time.Time) { r.arrived = max(t.Unix(), 0) }
 
 // ExcludeTrained makes the reader skip validation rows that private jobs train on.
@@ -45,23 +45,28 @@ func (r *Reader) wasTrainedOn(block int, part store.Part) bool {
 	return r.excludeTrained && part == store.Validation && r.snapshot.TrainsPrivately(block)
 }
 
-// windowKey is a review.Window with its time converted to seconds, as the store records it.
+// windowKey is the key under which the start of a review.Window is cached. Its time is in seconds,
+// which is the resolution of the store's arrival times.
 type windowKey struct {
 	at     int64 // Unix time in seconds
 	newest uint32
 }
 
-// windowStart is the stamp at which a window starts.
+// windowStart is the point in time order at which a window of recent rows starts.
 type windowStart struct {
 	stamp
-	settled bool // the start is final, because rows have arrived after the window's reference time
+	// settled is true if rows have arrived after the window's reference time (review.Window.At).
+	// Further rows cannot move the start then, so it stays cached when the table changes.
+	settled bool
 }
 
-// maxWindowStarts is the maximum number of cached window starts per table. A run needs two.
+// maxWindowStarts is the maximum number of windows per table whose start is cached. A run needs
+// two: its training window and its evaluation window.
 const maxWindowStarts = 32
 
-// startOf returns the stamp at which a window starts. It counts all of the table's rows, including
-// those that the job's schema skips.
+// startOf returns the point in time order at which a window of recent rows starts. The window's
+// fraction applies to all training and validation rows, including those that the job's schema
+// skips.
 func (r *Reader) startOf(w review.Window) (stamp, error) {
 	if w.All() {
 		return earliest, nil
@@ -81,7 +86,9 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		}
 		first, last = min(first, span.first), max(last, span.last)
 	}
-	until := max(key.at, first) // if the node had no rows yet, use the time of its first import
+	// The window is a fraction of the rows that the node had at the window's reference time. If the
+	// node had no rows then, use the time of its first import instead.
+	until := max(key.at, first)
 	had, err := r.count(filter{part: trainAndValidation, from: earliest, until: until, raw: true})
 	if err != nil || had.n == 0 {
 		return earliest, err
@@ -91,7 +98,9 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		return earliest, err
 	}
 	if then := (stamp{time: key.at}); first > key.at && r.order.column != "" && then.before(s.stamp) {
-		s.stamp = then // also include all rows that are dated after the window's reference time
+		// All rows were imported after the window's reference time. Extend the window so that it
+		// includes every row whose time column is later than that time.
+		s.stamp = then
 	}
 	if len(r.order.starts) >= maxWindowStarts {
 		clear(r.order.starts)
@@ -106,8 +115,9 @@ func shareOf(rows int, millionths uint32) int {
 	return int((int64(rows)*int64(millionths) + review.WholePPM - 1) / review.WholePPM)
 }
 
-// bandStarts returns the stamps at which the age bands start. They are exact for a table of up to
-// maxSampleStamps rows, and are otherwise estimated from one sample.
+// bandStarts divides the rows into age bands (groups of rows of similar age), and returns the point
+// in time order at which each band starts. The result is exact for a table of up to maxSampleStamps
+// rows, and is otherwise estimated from a sample.
 func (r *Reader) bandStarts() ([]stamp, error) {
 	if r.bands != nil {
 		return r.bands, nil
@@ -143,8 +153,8 @@ func bandOf(starts []stamp, at stamp) int {
 type Ages struct {
 	Bands  [review.Bands]int64
 	Window int64 // rows in the training window
-	// New counts the rows that arrived after the evaluation window's At time, or all rows if
-	// there is no such window.
+	// New is the number of rows that arrived after the time set by NewSince or SetWindows. If the
+	// reader has no evaluation window, all rows count as new.
 	New int64
 }
 
@@ -176,7 +186,7 @@ func (r *Reader) Ages() (a Ages, _ error) {
 	return a, err
 }
 
-// byBand counts the rows in each band.
+// byBand counts the rows in each age band (group of rows of similar age).
 func (s *rows) byBand() (bands [review.Bands]int64, _ error) {
 	starts, err := s.bandStarts()
 	if err != nil {
@@ -206,13 +216,16 @@ func (s *rows) byBand() (bands [review.Bands]int64, _ error) {
 
 // Chunk is a batch of validation rows. It is valid only during the callback that receives it.
 type Chunk struct {
-	Rows       []schemas.Row
-	OwnedItems [][]int32 // items that each row's owner already had; nil unless the label is an item
+	Rows []schemas.Row
+	// OwnedItems lists, for each row, the items that the customer already had. It is nil unless the
+	// model recommends items.
+	OwnedItems [][]int32
 }
 
-// ByAge calls do with the validation rows of all ages, up to the round's row limit. Each call
-// receives rows from a single age band. inEvalWindow is true for the rows that Evaluate uses. The
-// order of the rows is deterministic.
+// ByAge calls do with the validation rows, including those older than the evaluation window, up to
+// the round's row limit. Each call receives rows from a single age band (group of rows of similar
+// age). inEvalWindow is true for the rows that Evaluate uses. The order of the rows is
+// deterministic.
 func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) error {
 	starts, err := r.bandStarts()
 	if err != nil {
@@ -226,7 +239,9 @@ func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) erro
 	if err != nil {
 		return err
 	}
-	s.tag = func(at stamp) uint8 { // 2*band, plus 1 if the row precedes the evaluation window
+	// Tag each row with twice the number of its age band, plus 1 if the row is older than the
+	// evaluation window.
+	s.tag = func(at stamp) uint8 {
 		tag := uint8(2 * bandOf(starts, at))
 		if at.before(inEvalWindow.from) {
 			tag++

@@ -17,8 +17,10 @@ import (
 type registrar struct {
 	p    *Federation
 	Keys map[string][]byte // public keys, keyed by token id
-	Lose int               // number of responses to drop after the key is bound to the token
-	Busy int               // number of calls to reject as overloaded
+	// Lose is the number of responses to drop. The key is still bound to the token, as if the
+	// response were lost in transit.
+	Lose int
+	Busy int // number of calls to reject as overloaded
 }
 
 func (r *registrar) Enrol(
@@ -45,8 +47,8 @@ func (r *registrar) Enrol(
 func (p *Federation) Registrar(name string) *registrar { return p.LosingRegistrar(name, 0) }
 
 // LosingRegistrar starts a mock enrolment service that drops its first responses. The lose argument
-// is the number to drop. The field Lose is set before the service starts, so there is no data race
-// even if a node is already calling.
+// is the number to drop. Use it instead of setting the Lose field later, which would be a data race
+// if a node is already calling the service.
 func (p *Federation) LosingRegistrar(name string, lose int) *registrar {
 	r := &registrar{p: p, Keys: map[string][]byte{}, Lose: lose}
 	p.Coordinator(name, &Service{OnEnrol: r.Enrol})

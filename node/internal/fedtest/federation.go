@@ -29,10 +29,13 @@ import (
 type Federation struct {
 	T    testing.TB
 	Root *seal.Root
-	Past *seal.Lineage // the chain of roots leading to Root; nil before the first rotation
+	// Past is the chain of root certificates that leads to Root. It is nil until Rotate is first
+	// called.
+	Past *seal.Lineage
 	Log  *logBuffer
 
-	mu   sync.Mutex // guards wire: a coordinator may start while the node dials
+	// mu guards wire, because a test may start a coordinator while the node is connecting.
+	mu   sync.Mutex
 	wire map[string]*bufconn.Listener
 }
 
@@ -138,7 +141,7 @@ func (p *Federation) Coordinator(name string, s *Service) *seal.Credential {
 	return cred
 }
 
-// Rotate replaces the federation's root.
+// Rotate replaces the federation's root certificate with a new one, which the old root certifies.
 func (p *Federation) Rotate() {
 	p.T.Helper()
 	next, err := seal.NewRoot("test", time.Now(), testseed.Reader(p.T, "root"))

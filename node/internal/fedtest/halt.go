@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/rpc"
 )
 
-// Halt simulates a coordinator stopped by SIGSTOP: connections exist and can be made, but no data
-// arrives.
+// Halt simulates a coordinator that was stopped by SIGSTOP. Existing connections stay open and new
+// ones succeed, but the node receives no data.
 type Halt struct{ Stopped atomic.Bool }
 
 // haltedConn is a connection whose reads block while its Halt is stopped.

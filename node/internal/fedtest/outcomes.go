@@ -7,7 +7,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Header returns the header of the update that tests deliver for a node.
+// Header returns the fixed update header that tests use for the given node.
 func Header(node string) fedavg.Header {
 	return fedavg.Header{Cluster: "test", Job: "job", Round: 3, Attempt: 1, Node: node}
 }
@@ -18,7 +18,7 @@ func ReceiptFor(h fedavg.Header, update [32]byte) audit.Receipt {
 		Node: h.Node, Update: update, Index: 9}
 }
 
-// RefusalFor returns a refusal of an update.
+// RefusalFor returns a coordinator's statement that it rejected an update for being too late.
 func RefusalFor(h fedavg.Header, update [32]byte) audit.Refusal {
 	return audit.Refusal{Cluster: h.Cluster, Job: h.Job, Round: h.Round, Attempt: h.Attempt,
 		Node: h.Node, Update: update, Index: 9, Reason: "too late"}
@@ -36,7 +36,8 @@ func SignedReceipt(cred *seal.Credential, signer string, r audit.Receipt) *choir
 		Body: body, Signatures: Signature(cred, signer, audit.DomainReceipt, body), Chain: cred.Chain}}}
 }
 
-// SignedRefusal returns a refusal as a coordinator sends it.
+// SignedRefusal signs the rejection of an update, and returns it in the form that a coordinator
+// sends.
 func SignedRefusal(cred *seal.Credential, signer string, r audit.Refusal) *choirv1.Outcome {
 	body := r.Encode()
 	return &choirv1.Outcome{Body: &choirv1.Outcome_Refusal{Refusal: &choirv1.Refusal{

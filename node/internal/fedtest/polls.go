@@ -12,7 +12,8 @@ import (
 type PollRecorder struct {
 	mu       sync.Mutex // guards requests
 	requests []*choirv1.PollRequest
-	Later    chan *choirv1.Task // a task sent here is returned by the pending long poll; may be nil
+	// Later lets a test deliver a task while the node is waiting in a long poll. It may be nil.
+	Later chan *choirv1.Task
 }
 
 // Service returns a coordinator that returns one of the tasks per poll. After that, polls block

@@ -22,10 +22,12 @@ type Publisher struct {
 	Releases       map[string]*audit.Released
 	Blobs          map[string][]byte
 	Asked, Fetched int // number of release requests and blob requests
-	// for a rollback, the earlier release that the served releases restore
-	From    uint64
-	Window  *choirv1.RowWindow // training and evaluation window of the releases
-	History []audit.Record     // if set, Prove builds its log from these records
+	// From simulates a rollback. It is the version of the earlier release that is being restored.
+	From   uint64
+	Window *choirv1.RowWindow // training and evaluation window of the releases
+	// History is an optional audit log. If it is set, Prove uses these records instead of a minimal
+	// log.
+	History []audit.Record
 }
 
 // NewPublisher returns a Publisher with no coordinators and no releases.

@@ -29,7 +29,8 @@ func RosterOf(version uint64, members map[string]*seal.Credential, signers ...st
 	return r.Encode()
 }
 
-// RosterServer is a mock coordinator that serves a chain of rosters and its signed time.
+// RosterServer is a mock coordinator that serves a chain of rosters, together with its current
+// time, which it signs.
 type RosterServer struct {
 	choirv1.UnimplementedRostersServer
 	Cred       *seal.Credential
@@ -84,7 +85,8 @@ func (p *Federation) CoordinatorCreds() coordinatorCreds {
 	return c
 }
 
-// Link returns a roster that all its members have signed.
+// Link returns one element of a chain of rosters: a roster of the space-separated members, signed
+// by all of them.
 func (c coordinatorCreds) Link(version uint64, members string) *choirv1.RosterLink {
 	some := coordinatorCreds{}
 	for name := range strings.FieldsSeq(members) {

@@ -127,13 +127,15 @@ func OutcomeReply(out *choirv1.Outcome) *choirv1.UploadReply {
 	return &choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}}
 }
 
-// Hold responds to a poll without a task after the requested wait time.
+// Hold is a poll handler for a coordinator that has no tasks. It waits for the requested time and
+// then returns an empty response.
 func Hold(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply, error) {
 	_ = pause.For(ctx, time.Duration(r.WaitMs)*time.Millisecond)
 	return &choirv1.PollReply{}, nil
 }
 
-// Chunks returns a handler that sends chunks. The first one announces the total size.
+// Chunks returns a handler for blob downloads that sends the given chunks. The first chunk
+// announces the total size.
 func Chunks(
 	total uint64, chunks ...[]byte,
 ) func(*choirv1.BlobRequest, choirv1.Nodes_GetBlobServer) error {

@@ -52,7 +52,8 @@ func WithSettings(change func(*fedavg.Settings)) func(*choirv1.Task) {
 	}
 }
 
-// EpochKey returns a signed epoch key. If change is not nil, it is applied after signing.
+// EpochKey returns a signed epoch key. If change is not nil, it is applied after signing, so that
+// tests can tamper with the key.
 func EpochKey(
 	t testing.TB, cred *seal.Credential, cluster, name string, change func(*choirv1.EpochKey),
 ) *choirv1.EpochKey {

@@ -19,7 +19,8 @@ func (id *Identity) Trusted() *x509.Certificate {
 	return id.Roots.current()
 }
 
-// HasOldRoot reports whether the node's certificate was issued by an older root.
+// HasOldRoot reports whether the node's certificate was issued under a root certificate that has
+// since been replaced.
 func (id *Identity) HasOldRoot(chain [][]byte, now time.Time) bool {
 	who, err := seal.VerifyChain(chain, id.Trusted(), now)
 	return errors.Is(err, seal.ErrForeign) || err == nil &&
@@ -83,14 +84,16 @@ func NewestStart(certificates []*x509.Certificate) (t time.Time) {
 	return t
 }
 
-// ReceiptOf verifies a proof of the node's withdrawal and returns the encoded withdrawal receipt. A
-// majority of the node's roster must have signed the proof.
+// ReceiptOf verifies the coordinators' proof that this node has withdrawn from the federation, and
+// returns it as an encoded receipt. A majority of the coordinators in the node's roster must have
+// signed the proof.
 func (id *Identity) ReceiptOf(proof []byte, now time.Time) ([]byte, error) {
 	p, err := audit.DecodeProof(proof)
 	if err != nil {
 		return nil, err
 	}
-	roster, _ := id.Roster.Latest() // verification fails with an empty roster
+	// If the node has no roster, the verification below fails, so that case needs no check here.
+	roster, _ := id.Roster.Latest()
 	r := audit.WithdrawalReceipt{Root: id.Trusted().Raw, Coordinators: roster.Coordinators, Proof: p,
 		TimeMS: now.UnixMilli()}
 	w, err := r.Verify(seal.Fingerprint(r.Root))

@@ -24,8 +24,9 @@ func ClockError(err error, now time.Time) error {
 
 const (
 	clockFile = "clock"
-	// clockTolerance is the maximum difference at which two clocks are considered to agree. It is
-	// less than the five minutes by which certificates are backdated.
+	// clockTolerance is the maximum difference at which two clocks are considered to agree.
+	// Certificates are backdated by five minutes, so a new certificate is already valid on a clock
+	// that is behind by this much.
 	clockTolerance = 2 * time.Minute
 )
 
@@ -33,19 +34,24 @@ const (
 func ClocksAgree(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
 
 // Clock provides the node's time. It follows the machine's clock, with two exceptions. If a
-// majority of the coordinators has reported a different time, it uses that time. It also never
-// falls below a lower bound that the node has verified, such as the start of a certificate's
-// validity. The node never sets the machine's clock.
+// majority of the coordinators has reported a different time, it uses their time. If the machine's
+// clock is before a time that is known to have passed, such as when the node's certificate was
+// issued, it counts from that time. The node never sets the machine's clock.
 type Clock struct {
-	now     func() time.Time    // the machine's clock
-	suspect atomic.Bool         // the time should be checked with the coordinators
+	now func() time.Time // the machine's clock
+	// suspect is true if the clock may be wrong, so that the node should request the time from the
+	// coordinators.
+	suspect atomic.Bool
 	file    sealedfile.Mirrored // stores the last time obtained from the coordinators
 
 	mu sync.Mutex // guards the fields below
-	// floor is a lower bound on the time. It is the latest of the build time, the issue times of
-	// the node's and the roster's certificates, and the last time obtained from the coordinators.
-	floor  clockReading
-	synced clockReading // the coordinators' time; zero while the machine's clock is used
+	// floor is the latest time that the node knows to have passed. It is the latest of the
+	// program's build time, the issue times of the node's and the coordinators' certificates, and
+	// the last time obtained from the coordinators.
+	floor clockReading
+	// synced is the time obtained from the coordinators. It is zero while the node uses the
+	// machine's clock.
+	synced clockReading
 }
 
 // clockReading is a time that advances with the monotonic clock, so changes to the machine's wall
@@ -61,8 +67,8 @@ func newClock(now func() time.Time, floor time.Time) *Clock {
 	return c
 }
 
-// persistIn loads the last time obtained from the coordinators from dir, and makes the clock save
-// later ones there.
+// persistIn makes the clock store the time that it obtains from the coordinators in dir. It also
+// loads any time that was stored there earlier, and uses it as a lower bound.
 func (c *Clock) persistIn(dir string, box *seal.Box) error {
 	c.file = sealedfile.MirroredIn(dir, clockFile, box)
 	plain, ok, err := readReplaceable(c.file,
@@ -79,7 +85,8 @@ func (c *Clock) persistIn(dir string, box *seal.Box) error {
 	return nil
 }
 
-// RaiseFloor raises the clock's lower bound to t, if t is later.
+// RaiseFloor records that the time t is known to have passed. If the machine's clock is earlier
+// than t, Now counts from t instead.
 func (c *Clock) RaiseFloor(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,16 +109,18 @@ func (c *Clock) Now() time.Time {
 	return now
 }
 
-// CheckSkew marks the clock as suspect if it disagrees with a time reported by one coordinator. 0
-// means that no time was reported.
+// CheckSkew compares the node's clock with the time that one coordinator reported. If they
+// disagree, it records that the node should check the time with the coordinators (see IsSuspect). A
+// unixMS of 0 means that no time was reported.
 func (c *Clock) CheckSkew(unixMS int64) {
 	if c != nil && unixMS != 0 && !ClocksAgree(c.Now(), time.UnixMilli(unixMS)) {
 		c.suspect.Store(true)
 	}
 }
 
-// ExplainError handles an error about an expired or not yet valid certificate: it marks the clock
-// as suspect and adds the current time to the error. Other errors are returned unchanged.
+// ExplainError adds the node's current time to an error about an expired or not yet valid
+// certificate. A wrong clock can cause such an error, so it also records that the time should be
+// checked with the coordinators. Other errors are returned unchanged.
 func (c *Clock) ExplainError(err error) error {
 	if c == nil || !errors.Is(err, seal.ErrExpired) {
 		return err
@@ -121,8 +130,9 @@ func (c *Clock) ExplainError(err error) error {
 }
 
 // Sync adopts the time t, which a majority of the coordinators reported. If the machine's clock
-// agrees with t, the node returns to using the machine's clock, even if that is earlier than the
-// verified lower bound. This lets nodes recover after the coordinators' own clocks were ahead.
+// agrees with t, the node returns to using the machine's clock. It does so even if it had recorded
+// a later time as having passed. This lets a node recover after it adopted a time from coordinators
+// whose clocks were ahead.
 func (c *Clock) Sync(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

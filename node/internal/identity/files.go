@@ -24,7 +24,7 @@ func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bo
 }
 
 // readTrustFile reads a file that determines which coordinators the node trusts. If all copies are
-// damaged, it returns the error in the result named lost. It leaves the damaged copies in place, so
+// damaged, it reports this in lost rather than in err. It leaves the damaged copies in place, so
 // that the node detects the loss again at its next start.
 func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
 	plain, found, err = f.Read()
@@ -38,8 +38,8 @@ func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err e
 }
 
 // LostTrust returns an error if the node has lost its roster or its root certificates, and nil
-// otherwise. Only a new token can restore them, because accepting them from any server that
-// responds would let a removed coordinator or a replaced root regain trust.
+// otherwise. Only a new join token can restore them. The node must not simply fetch them again,
+// because a removed coordinator or the holder of a replaced root key could then regain its trust.
 func (id *Identity) LostTrust() *refusal.Error {
 	lost := id.Roster.loss()
 	if lost == nil {

@@ -27,12 +27,14 @@ import (
 type Identity struct {
 	Name      string
 	Key       ed25519.PrivateKey
-	Chain     [][]byte // empty until enrolled
+	Chain     [][]byte // certificate chain; empty until the node has enrolled
 	Root      *x509.Certificate
 	Addresses []string // coordinator addresses
 
-	Roster *Roster // trusted coordinators; this and the fields below are stored separately
-	Roots  *Roots  // roots received since enrolment
+	// Roster lists the trusted coordinators. Roster, Roots and Clock are stored in their own files,
+	// not in the identity file.
+	Roster *Roster
+	Roots  *Roots // root certificates received since enrolment
 	Clock  *Clock
 	// verified caches verified coordinator certificates. If it is nil, nothing is cached.
 	verified *seal.Known
@@ -48,7 +50,8 @@ func Exists(dir string) bool { return sealedfile.Mirrored{Dir: dir, Name: File}.
 // Public returns the node's public key.
 func (id *Identity) Public() ed25519.PublicKey { return id.Key.Public().(ed25519.PublicKey) }
 
-// Save writes the identity file. The roster, newer roots and clock are stored separately.
+// Save writes the identity file. It does not include Roster, Roots and Clock, which have their own
+// files.
 func (id *Identity) Save(dir string, box *seal.Box) error {
 	var w canon.Writer
 	w.Uint(1)
@@ -128,8 +131,9 @@ func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err 
 	if id.Roots, err = openRoots(dir, id.Root, box, log); err != nil {
 		return err
 	}
-	// If the root certificates are lost, the node accepts no roster either. Otherwise, an old root
-	// that has been replaced could sign a restore record and so change the roster.
+	// If the root certificates are lost, treat the roster as lost too. The node would otherwise
+	// fall back to the root from its enrolment, which may have been replaced. Whoever holds that
+	// old key could then sign a record of a restore from backup, and so replace the roster.
 	id.Roster.lost = cmp.Or(id.Roster.lost, id.Roots.lost)
 	return nil
 }

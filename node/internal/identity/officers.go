@@ -17,16 +17,16 @@ const officersFile = "officers"
 // maxOfficers is the maximum number of officer keys that the node accepts.
 const maxOfficers = 64
 
-// Officers holds the fingerprints of the officers' keys. They come from the enrolment token
-// initially and from the coordinators afterwards. It is not safe for concurrent use.
+// Officers holds the fingerprints of the privacy officers' keys. The node first gets them from its
+// enrolment token, and later from the coordinators. An Officers is not safe for concurrent use.
 type Officers struct {
 	file  sealedfile.Mirrored
 	log   *slog.Logger
-	known bool // the node has received a list, even if empty
+	known bool // known is true once the node has received a list of keys, even an empty one.
 	keys  [][]byte
 }
 
-// OpenOfficers reads the saved keys.
+// OpenOfficers loads the fingerprints of the privacy officers' keys from the node's directory.
 func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error) {
 	o := &Officers{file: sealedfile.MirroredIn(dir, officersFile, box), log: log}
 	plain, found, err := readReplaceable(o.file,

@@ -15,19 +15,19 @@ import (
 const rootsFile = "roots"
 
 // Roots stores the root certificates that the node has received since it enrolled. Each root is
-// certified by its predecessor. Coordinators present all of them in every handshake, so the node
-// can catch up on several rotations at once. Only the newest root is trusted, so the key of an
-// older root cannot be used to roll the node back.
+// certified by its predecessor. Coordinators present all of them in every TLS handshake, so the
+// node can catch up on several rotations at once. The node trusts only the newest root, so the
+// holder of an older root key cannot make it switch back.
 type Roots struct {
 	file sealedfile.Mirrored
 	log  *slog.Logger
 
 	mu    sync.Mutex // guards the fields below
 	roots seal.Lineage
-	lost  error // see Identity.LostTrust
+	lost  error // lost is set if the saved root certificates are damaged; see Identity.LostTrust.
 }
 
-// openRoots loads the roots that the node has received since enrolment.
+// openRoots loads the root certificates that the node has received since enrolment.
 func openRoots(
 	dir string, enrolled *x509.Certificate, box *seal.Box, log *slog.Logger,
 ) (*Roots, error) {
@@ -51,28 +51,28 @@ func openRoots(
 		return nil, fmt.Errorf("roots %s: %w", b.file.Path(), err)
 	}
 	if _, ok := known.Find(seal.Fingerprint(enrolled.Raw)); ok {
-		// Use the saved roots only if they include the root from the node's latest enrolment. If
-		// they do not, they predate that enrolment.
+		// Use the saved root certificates only if they include the one from the node's latest
+		// enrolment. Otherwise they are left over from an earlier enrolment.
 		b.roots = known
 	}
 	return b, nil
 }
 
-// current returns the newest root.
+// current returns the newest root certificate.
 func (b *Roots) current() *x509.Certificate {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.roots.Present()
 }
 
-// Lineage returns the current root and all saved earlier roots.
+// Lineage returns the current root certificate and all earlier ones that the node has saved.
 func (b *Roots) Lineage() seal.Lineage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.roots
 }
 
-// Knows reports whether a fingerprint belongs to the current root or an earlier one.
+// Knows reports whether a fingerprint belongs to the current root certificate or an earlier one.
 func (b *Roots) Knows(fingerprint string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,7 +80,8 @@ func (b *Roots) Knows(fingerprint string) bool {
 	return ok
 }
 
-// Learn saves any new roots presented by a coordinator whose certificate has been verified.
+// Learn saves any new root certificates that a coordinator presented. The caller must have verified
+// that coordinator's certificate.
 func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -88,22 +89,24 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	if next.Len() == b.roots.Len() {
 		return
 	}
-	if b.lost != nil { // keep them in memory only, so that the node can connect and report the loss
+	// The saved root certificates were lost, and only a new token may replace them. Keep the new
+	// ones in memory only, so that the node can still connect and report the loss.
+	if b.lost != nil {
 		b.roots = next
 		return
 	}
 	if err := b.save(next); err != nil {
 		b.log.Error("failed to save the new root certificate",
 			"root", seal.Fingerprint(next.Present().Raw), "error", err)
-		return // retried at the next handshake
+		return // The next TLS handshake presents the certificate again, and saving is then retried.
 	}
 	b.log.Warn("the federation has a new root certificate, signed by the old one",
 		"was", seal.Fingerprint(b.roots.Present().Raw), "is", seal.Fingerprint(next.Present().Raw))
 	b.roots = next
 }
 
-// Recover replaces lost roots with roots that the node owner has vouched for by supplying a new
-// token. It does nothing if the roots are not lost.
+// Recover replaces lost root certificates. The node owner has vouched for the given ones by
+// supplying a new join token. Recover does nothing if the root certificates are not lost.
 func (b *Roots) Recover(roots seal.Lineage) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
