@@ -49,9 +49,9 @@ func TestOrdersWithALyingCoordinator(t *testing.T) {
 			t.Fatal(err)
 		}
 		for want, o := range map[string]*audit.Order{
-			"was revoked":                  recallOf(rel, gone, time.Now()),
-			"certificate was issued to c2": recallOf(rel, liar.certificates.Load().credential, time.Now()),
-			"more than an hour":            recallOf(rel, ada, time.Now().Add(2*time.Hour)),
+			"was revoked":            recallOf(rel, gone, time.Now()),
+			"which was issued to c2": recallOf(rel, liar.certificates.Load().credential, time.Now()),
+			"more than an hour":      recallOf(rel, ada, time.Now().Add(2*time.Hour)),
 		} {
 			err := liar.proposer.Commit(f.asOperator(), &choirv1.Command{Body: &choirv1.Command_GiveOrder{
 				GiveOrder: &choirv1.GiveOrder{Record: audit.Encode(o), TimeMs: time.Now().UnixMilli()}}}, nil)

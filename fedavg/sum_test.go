@@ -482,7 +482,7 @@ func TestDecodeSumRefuses(t *testing.T) {
 		{"zero histograms", func(s *Sum) { s.Evaluations[1] = histograms(0, 0) },
 			"evaluation 1 has histograms but no examples"},
 		{"too many examples", func(s *Sum) { s.Evaluations[0] = histograms(2*MaxExamples, 1) },
-			"outside [0, 2097152]"},
+			"expected 0 to 2097152"},
 		{"examples of nobody", func(s *Sum) { s.Evaluated[0] = 0 }, "the number of examples is 3; expected 0 to 0"},
 		{"more with examples than updates", func(s *Sum) { s.Evaluated[0] = 3 },
 			"3 examples come from 3 updates, and the sum has 2 updates"},

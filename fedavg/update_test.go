@@ -65,7 +65,8 @@ func TestCheckRefuses(t *testing.T) {
 		{"scalar above", func(u *Update) { u.Scalars[0]++ },
 			"scalar 0 is 83886081; expected a magnitude of at most 2^23 times the update's weight"},
 		{"least scalar", func(u *Update) { u.Scalars[1] = math.MinInt64 },
-			"scalar 1 is -9223372036854775808; expected a magnitude of at most 2^23"},
+			"scalar 1 is -9223372036854775808; expected a magnitude of at most 2^23 times the " +
+				"update's weight"},
 		{"no evaluation", func(u *Update) { u.Evaluations = nil }, "got 0 evaluations; expected 1"},
 	} {
 		u := good()
@@ -75,6 +76,7 @@ func TestCheckRefuses(t *testing.T) {
 }
 
 func TestCheckRefusesEvaluations(t *testing.T) {
+	const expected = "; expected each to be between 0 and the number of examples"
 	for _, c := range []struct {
 		name   string
 		change func(*model.Evaluation)
@@ -104,13 +106,13 @@ func TestCheckRefusesEvaluations(t *testing.T) {
 		{"long histogram", func(e *model.Evaluation) { e.Positives = append(e.Positives, 0) },
 			"the histograms have 1025 and 1024 bins; expected 1024"},
 		{"negative count", func(e *model.Evaluation) { e.Positives[7] = -1 },
-			"histogram bin 7 has the counts -1 and 0"},
+			"histogram bin 7 has the counts -1 and 0" + expected},
 		{"count above the examples", func(e *model.Evaluation) { e.Negatives[7] = 11 },
-			"histogram bin 7 has the counts 0 and 11"},
+			"histogram bin 7 has the counts 0 and 11" + expected},
 		{"counts that wrap around", func(e *model.Evaluation) {
 			e.Positives[0],
 				e.Positives[1] = math.MaxInt64, math.MaxInt64
-		}, "histogram bin 0 has the counts 9223372036854775807 and 0"},
+		}, "histogram bin 0 has the counts 9223372036854775807 and 0" + expected},
 		{"an example too few", func(e *model.Evaluation) { e.Positives[700]-- },
 			"the histograms hold 9 examples; expected 10"},
 		{"an example too many", func(e *model.Evaluation) { e.Negatives[0]++ },

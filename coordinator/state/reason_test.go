@@ -13,7 +13,7 @@ func TestAJobKeepsTheCauseOfItsFailure(t *testing.T) {
 	const end = `end_job { job: "j" state: "failed" reason: "reworded" term: 1 time_ms: %d
 		cause { code: %q } }`
 	d := newRecurring(t, 5, "")
-	d.refuses(d.try(end, d.now, strings.Repeat("x", 5000)), "cause has")
+	d.refuses(d.try(end, d.now, strings.Repeat("x", 5000)), "code and arguments have")
 	d.tell(end, d.now, string(reasons.TrainingDiverged))
 	j := restore(t, snap(t, d.before)).Jobs["j"]
 	if why := j.Why(); j.Reason != "its run failed: reworded" || !why.Is(reasons.RunFailed) ||

@@ -172,7 +172,7 @@ func TestBadCommandsAreRefusedWhole(t *testing.T) {
 			`weight: 0 } accepted { node: "west" update: @west weight: 30`,
 			`node east has weight 0; expected 1 to 1000`, nil},
 		{"accept", `weight: 10 } accepted { node: "west" update: @west weight: 20`,
-			`weight: -5 } accepted { node: "west" update: @west weight: 35`, `node east: weight -5`, nil},
+			`weight: -5 } accepted { node: "west" update: @west weight: 35`, `node east has weight -5`, nil},
 		{"accept", `weight: 30 holders: "ada" holders: "bob"
 		accepted { node: "east" update: @east weight: 10`, `weight: 1021 holders: "ada" holders: "bob"
 		accepted { node: "east" update: @east weight: 1001`, `east has weight 1001; expected 1 to 1000`, nil},
@@ -219,7 +219,7 @@ func TestBadCommandsAreRefusedWhole(t *testing.T) {
 			`histograms have 0 and 0 bins`, state.ErrFormat},
 		{"close", `$eval(3; 700×30; 300×40)`, `nodes: 3 examples: 1 correct: 2`,
 			`2 correct of 1 examples`, state.ErrFormat},
-		{"close", `$eval(3; 700×30; 300×40)`, `nodes: 3 examples: -1`, `-1 examples`, state.ErrFormat},
+		{"close", `$eval(3; 700×30; 300×40)`, `nodes: 3 examples: -1`, `examples is -1`, state.ErrFormat},
 		{"close", `$eval(3; 700×30; 300×40)`, `nodes: 3 examples: 1 loss: -1`, `loss sum -1`,
 			state.ErrFormat},
 		{"close", `$eval(3; 700×30; 300×40)`, `nodes: 3 examples: 1 loss: 67108865`, `loss sum 67108865`,

@@ -69,7 +69,7 @@ func TestRulesOfOrders(t *testing.T) {
 		{[]Record{order("ada", erases("m"))}, "operator ada may not erase"},
 		{[]Record{order("eve", nil)}, "officer eve: identity is not enrolled"},
 		{[]Record{&PersonRevoked{sha256.Sum256(people["ada"].Chain[0])}, recall}, "was revoked"},
-		{[]Record{order("ada", func(o *Order) { o.By = "olga" })}, "certificate was issued to ada"},
+		{[]Record{order("ada", func(o *Order) { o.By = "olga" })}, "which was issued to ada"},
 		{[]Record{order("ada", func(o *Order) { o.Cluster = "other" })}, "in federation shop"},
 		{[]Record{order("ada", func(o *Order) { o.TimeMS += 2 * month.Milliseconds() })}, "expired"},
 		{[]Record{order("ada", func(o *Order) { o.Reason = " " })}, "a reason"},

@@ -248,10 +248,10 @@ func TestSumsThatNoUpdatesHaveAreRefused(t *testing.T) {
 	honest.Shape.Evaluations, honest.Shape.Task, honest.Outputs = 1, task.ForClasses(1), 1
 	honest.Shape.ClipSquared = 100 * 100
 	for want, lie := range map[string]func(section int, dst []int64){
-		"clip norm": func(section int, dst []int64) {
+		"too large for a sum of clipped updates": func(section int, dst []int64) {
 			fill(dst, 100*int64(count(section == 0)))
 		},
-		"vector: number 0": func(section int, dst []int64) {
+		"vector: the value at index 0": func(section int, dst []int64) {
 			dst[0] = 400 * int64(count(section == 0))
 		},
 		"evaluation 0":          func(section int, dst []int64) { dst[0] = int64(count(section == 7)) },

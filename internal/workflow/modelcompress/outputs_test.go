@@ -63,7 +63,7 @@ func TestReadOutputs(t *testing.T) {
 		{yes, "1\n1,2\n", "", "wrong number of fields"},
 		{yes, "1\n2\n", "probabilities", "row 2 has a value outside the range 0 to 1"},
 		{abc, "1\n2\n", "", "each row has 1 outputs, but label y has 3 classes"},
-		{abc, "a,b,x\n1,2,3\n1,2,3\n", "", "names 2 of the 3 classes"},
+		{abc, "a,b,x\n1,2,3\n1,2,3\n", "", "names only 2 of the 3 classes"},
 		{abc, "1,0,0\n.5,.5,.5\n", "", "row 2 do not sum to 1"},
 		{number, "0.1\n-0.3\n", "", "2 of 2 outputs are outside the range"},
 		{number, "0,7\n1,8\n", "", "is a single number"},

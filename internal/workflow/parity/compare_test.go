@@ -138,9 +138,10 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 	for want, corrupt := range map[string]func(*sample){
 		"column x1: predictions differ in rows where this column is empty": where(
 			func(row schemas.Row) bool { return math.IsNaN(row[1]) }),
-		"the likely cause is column x3: unless": where(func(row schemas.Row) bool { return row[3] > 0 }),
-		"the two classes are swapped":           each(func(p float64) float64 { return 1 - p }),
-		"such as the output of predict_proba":   each(math.Round),
+		"the likely cause is column x3: the categories are numbers": where(
+			func(row schemas.Row) bool { return row[3] > 0 }),
+		"the two classes are swapped":         each(func(p float64) float64 { return 1 - p }),
+		"such as the output of predict_proba": each(math.Round),
 		"1 of 1: line 2 predicts": func(s *sample) {
 			s.Rows, s.Predictions = s.Rows[:1], [][]float32{{s.Predictions[0][1] + .002}}
 		},
@@ -175,7 +176,9 @@ func TestWarnsOfCodesThatDifferFromIndices(t *testing.T) {
 			t.Fatal(err)
 		}
 		all := r.Warnings
-		isOfCodes := func(text string) bool { return strings.HasPrefix(text, "column x3: unless") }
+		isOfCodes := func(text string) bool {
+			return strings.HasPrefix(text, "column x3: the categories are numbers")
+		}
 		if slices.ContainsFunc(all, isOfCodes) != warned || len(all) > 1 {
 			t.Errorf("%s: %q", names, all)
 		}
@@ -185,7 +188,7 @@ func TestWarnsOfCodesThatDifferFromIndices(t *testing.T) {
 func TestAListOfIDsHasItsOwnHint(t *testing.T) {
 	id := input{Column: &schemas.Column{Kind: schemas.ID, Categories: []string{"7", "9"}}}
 	how := id.encodingMismatch()
-	if !strings.Contains(how, "2 for 9") || strings.Contains(how, "--codes") {
+	if !strings.Contains(how, "2 for category 9") || strings.Contains(how, "--codes") {
 		t.Errorf("ids 7 and 9: %q", how)
 	}
 	id.Categories = []string{"1", "2"}

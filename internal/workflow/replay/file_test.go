@@ -66,8 +66,8 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 		{Source{NodesBy: "store"}, `there is no column "store"; the columns are at, x, y, shop, year`},
 		{Source{NodesBy: "shop", Nodes: 8}, "values, too few for 8 nodes"},
 		{Source{From: "soon"}, `"soon" is not a date such as 2026-03-29`},
-		{Source{From: "2026-03-28"}, "the file must have rows both before and after it"},
-		{Source{From: "2027"}, "the file must have rows both before and after it"},
+		{Source{From: "2026-03-28"}, "the file must have rows both before and after that time"},
+		{Source{From: "2027"}, "the file must have rows both before and after that time"},
 	} {
 		c.File, c.Schema = strings.NewReader(datedRows), schema
 		f, err := Read(c.Source)
