@@ -11,9 +11,10 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// unfinishedFile is the base name of a marker file in TablesDir. The marker and the directories of
-// the tables being created share one random extension. While the marker exists, those directories
-// are not treated as tables. Removing the marker therefore commits all the new tables atomically.
+// unfinishedFile is the base name of a marker file that exists in TablesDir while new tables are
+// being created. The marker and the new tables' directories have the same random file name
+// extension. While the marker exists, directories with that extension are not treated as tables.
+// Removing the marker therefore commits all the new tables atomically.
 const unfinishedFile = ".unfinished"
 
 // newTables is a set of tables that have been created but not yet committed. The creator must hold
@@ -64,13 +65,14 @@ func (n *newTables) commit(empty ...*slot) error {
 	n.t.replace(empty, n.slots...)
 	n.slots = nil
 	for _, s := range empty {
-		_ = n.t.destroy(s) // on failure, the next start retries
+		// Delete the replaced empty table. If this fails, the node tries again when it next starts.
+		_ = n.t.destroy(s)
 	}
 	return nil
 }
 
-// abort removes the new tables, unless they were committed. If it fails, the next start removes
-// them.
+// abort removes the new tables, unless they were committed. If it fails, the node removes them when
+// it next starts.
 func (n *newTables) abort() error {
 	for _, s := range n.slots {
 		if err := n.t.destroy(s); err != nil {

@@ -32,9 +32,10 @@ func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 // schema.
 //
 // Without a key column, rows are assigned to splits by the digest of their file, so adding one row
-// would change the split of all other rows. A private job therefore trains on both the training and
-// the validation rows of any import that has training rows. If such an import also has test rows,
-// it must have been split by key. Otherwise PrivateRows returns ErrUnstableSplit.
+// to the file could change the split of every other row. To be independent of that assignment, a
+// private job trains on both the training and the validation rows of any import that has training
+// rows. If such an import also has test rows, it must have been split by key. Otherwise PrivateRows
+// returns ErrUnstableSplit.
 func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.table.PrivateRows(schema)
 }
@@ -73,8 +74,9 @@ func (s *Store) DeclaredSchema() *schemas.Schema { return s.table.DeclaredSchema
 // added to it; see data.ToShare. It returns nil if the store has no schema.
 func (s *Store) SchemaToShare() (*schemas.Schema, error) { return s.table.SchemaToShare() }
 
-// HashedRows returns the number of rows that have only hashes in a column that should store
-// original text, and the names of those columns. It skips damaged blocks.
+// HashedRows counts the rows that have only hashes of their text in a column that is now set to
+// keep the original text. These rows were stored before that setting was made. It also returns the
+// names of the affected columns. It skips damaged blocks.
 func (s *Store) HashedRows() (n int, columns []string) { return s.importer.HashedRows() }
 
 // Encodings returns the text encodings for which the table caches vectors.
@@ -91,9 +93,10 @@ func (s *Store) ChangeEncodings(
 // Misfit returns the reason why a table's schema (own) is incompatible with the schema of a job or
 // model. It returns "" if the schemas are compatible.
 //
-// If the table's schema does not set Grow, it must cover the job's schema. If it sets Grow, the
-// rows are converted, so category lists, ranges and column order do not matter. No row can
-// therefore affect the result, and the returned text reveals nothing derived from rows.
+// If the table's schema does not set Grow, it must cover the job's schema (see Schema.Covers). If
+// it sets Grow, imported rows extend its category lists and ranges. Misfit then ignores those lists
+// and ranges, and the column order, because the rows are converted for the job. In both cases no
+// row can affect the result, so the returned text reveals nothing derived from rows.
 func Misfit(own, job *schemas.Schema) string { return table.Misfit(own, job) }
 
 // SchemaDifference describes the first difference between a node's schema (own) and the required

@@ -44,7 +44,9 @@ func (t *Tables) Repair(ctx context.Context, name string, dryRun bool) ([]Repair
 	if err != nil || dryRun {
 		return all, err
 	}
-	_ = t.FinishErasures(ctx) // damage may have blocked erasures; Tables.Erasing stays true on failure
+	// Retry any erasures that the damage prevented from finishing. If they fail again,
+	// Tables.Erasing still reports them, so the error is ignored here.
+	_ = t.FinishErasures(ctx)
 	return all, nil
 }
 

@@ -33,9 +33,10 @@ func (t *Tables) FindOwnerless(ctx context.Context) (*Owned, error) {
 }
 
 // Erase destroys the rows of an owner found by FindOwner, in all tables that have an owner column,
-// and records a tombstone. Afterwards, the remaining keys cannot decrypt these rows in any older
-// copy of the tables' files. Erase sets o.Tombstone. If the erasure is unfinished, FinishErasures
-// or the next OpenTables resumes it. Models that were trained on the rows do not change.
+// and records a tombstone. Afterwards, the node's remaining encryption keys cannot decrypt these
+// rows, even in an older copy of the tables' files. Erase sets o.Tombstone. If the erasure is
+// unfinished, FinishErasures or the next OpenTables resumes it. Models that were trained on the
+// rows do not change.
 //
 // If o comes from FindOwnerless, Erase destroys the rows that have no owner, and records no
 // tombstone.

@@ -46,7 +46,7 @@ func (sn *Snapshot) AfterErase(f func()) (stop func() bool) { return sn.base.Aft
 
 // Box returns an encryption key for data that is derived from the snapshot's rows and stored
 // outside the store. The key is destroyed as soon as any row is destroyed or the table is dropped.
-// Each purpose gives a different key.
+// Different values of the purpose argument give different keys.
 func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) { return sn.base.Box(purpose) }
 
 // Now returns the current time of the clock that sets Meta.Arrived.
@@ -89,7 +89,7 @@ func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
 func (sn *Snapshot) CheckStableSplit() error { return table.CheckStableSplit(sn.base.State()) }
 
 // TrainsPrivately reports whether a differentially private job trains on block i. Such a job still
-// skips the block's rows in the Held split.
+// skips the block's rows that are in the test split (Held).
 func (sn *Snapshot) TrainsPrivately(i int) bool {
 	return table.TrainsPrivately(sn.base.State(), sn.block(i))
 }

@@ -15,9 +15,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rows without a key can be identified only by their values. An import into a table without a key
-// therefore reports when it duplicates stored rows. Once a key column has been added, an import
-// backfills the keys of such rows.
+// In a table without a key column, rows can be identified only by their values. An import into such
+// a table therefore compares values, and reports it if the file duplicates stored rows. If the
+// table gains a key column later, an import copies each key from the file to the stored row that
+// has the same values.
 
 // Overlap selects what happens if a file without keys duplicates rows of an earlier import. The
 // empty value leaves the choice to the node's policy; the store itself treats it as OverlapAllow.

@@ -23,18 +23,27 @@ type rowSource func(each func(n int, row schemas.Row) error) error
 // predate a column, so a missing value in a column that was added later matches any value. Exact
 // matches are paired first.
 type rowMatcher struct {
-	tx       *table.Tx
-	file     rowSource
-	absent   []string // the columns that the file lacks
-	blocks   []*engine.Block
-	includes table.Predicate            // selects the stored rows to compare
-	skips    func(*schemas.Column) bool // selects further columns to ignore; may be nil
-	trusts   func(overlap.Verdict) bool // reports whether an import's matches are true duplicates
+	tx     *table.Tx
+	file   rowSource
+	absent []string // the columns that the file lacks
+	blocks []*engine.Block
+	// includes selects the stored rows that are compared with the file.
+	includes table.Predicate
+	// skips selects columns to ignore, in addition to those that the file lacks. It may be nil.
+	skips func(*schemas.Column) bool
+	// trusts reports whether the rows that the file has in common with an import are real
+	// duplicates, and not equal by coincidence.
+	trusts func(overlap.Verdict) bool
 
-	verdicts []overlap.Verdict // set by run, one per import
-	copies   int               // set by run: stored rows that match but were left unpaired
+	// verdicts holds the result of comparing the file with each import. The run method sets it.
+	verdicts []overlap.Verdict
+	// copies is the number of stored rows that equal a row of the file but were not paired, because
+	// each row is paired at most once. The run method sets it.
+	copies int
 
-	paired [2]bitset // paired file rows and stored rows; set only for multi-pass matching
+	// paired holds the rows that are already paired: index 0 for the file's rows, and index 1 for
+	// stored rows. Only pairByKind sets it, because it compares the rows in several passes.
+	paired [2]bitset
 }
 
 // bitset is a sparse set of integers, efficient if they are clustered.
@@ -56,8 +65,9 @@ func (m bitset) addAll(other bitset) {
 	}
 }
 
-// run calls do for each pair. It passes the row's number in the file, and the stored row encoded as
-// place<<16|index.
+// run pairs the file's rows with equal stored rows, and calls the do callback for each pair. The
+// callback receives the row's number in the file and the location of the stored row. That location
+// is Block.Place<<16 plus the row's index in the block.
 func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
 	added := m.addedColumns()
 	chosen := make([]bool, len(m.tx.Base().Imports))
@@ -105,9 +115,10 @@ func isAmong(names []string, c *schemas.Column) bool {
 	return slices.Contains(names, c.Name) || c.Part != "" && slices.Contains(names, c.Of)
 }
 
-// pairByKind first pairs exact matches. It then groups the remaining stored rows by the columns
-// that they lack, and pairs each group while ignoring those columns. It returns the number of pairs
-// for each import.
+// pairByKind pairs the file's rows with stored rows that may lack some columns, because those
+// columns were added later. It first pairs exact matches. It then groups the remaining stored rows
+// by the columns that they lack, and pairs each group while ignoring those columns. It returns the
+// number of pairs for each import.
 func (m *rowMatcher) pairByKind(
 	ctx context.Context, added []string, chosen []bool, do func(n, stored uint64) error,
 ) (pairs []int, err error) {
@@ -145,10 +156,12 @@ func (m *rowMatcher) pairByKind(
 	return pairs, nil
 }
 
-// compare compares the rows that are still unpaired, ignoring the columns that the without argument
-// lists. The trusts callback decides for each import whether its matches are true duplicates. If
-// they are, compare marks the import in the chosen slice. It then pairs the rows of all marked
-// imports.
+// compare makes one pass over the rows of the file and of the table that are not paired yet. It
+// ignores the columns that are listed in the "without" argument.
+//
+// For each import, the trusts callback decides whether the equal rows are real duplicates. If so,
+// compare sets that import's element of the chosen slice to true. Finally, it pairs the file's rows
+// with the equal rows of all chosen imports.
 func (m *rowMatcher) compare(
 	ctx context.Context, without []string, counts table.Predicate, chosen []bool,
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
@@ -200,12 +213,14 @@ type rowKinds struct {
 	seen    map[string]bool
 }
 
-// maxKinds limits the number of comparison passes. Rows of any further kind are paired only if they
-// match exactly.
+// maxKinds is the maximum number of groups in a rowKinds. Each group needs its own pass over the
+// rows. A stored row that would need a further group is paired only with an exactly equal row of
+// the file.
 const maxKinds = 16
 
-// of returns the names of the columns that a row lacks, each followed by a newline. It returns ""
-// if the row's kind would exceed maxKinds.
+// of returns the row's kind, which is the names of the columns that the row lacks, each followed by
+// a newline. It returns "" if the row lacks no column, or if its kind is new and there are already
+// maxKinds kinds.
 func (k *rowKinds) of(row schemas.Row) (kind string) {
 	for _, name := range k.columns {
 		at := k.shape.Columns[name]
@@ -227,12 +242,15 @@ type rowHasher struct {
 	seeds  [2]maphash.Seed
 	buffer []byte
 
-	hashed hashedColumns // text is converted to hashes, to match older rows
-	row    schemas.Row   // scratch buffer
+	// hashed lists the text columns in which older rows may store only hashes of the text. The text
+	// in these columns is converted to hashes first, so that new rows can match the older rows.
+	hashed hashedColumns
+	row    schemas.Row // scratch buffer
 }
 
 // newRowHasher returns a hasher for the columns that satisfy the predicate. It always excludes
-// history columns that are derived from the file's other rows.
+// derived history columns (sequences of ids from earlier rows), because their values depend on
+// other rows.
 func newRowHasher(schema *schemas.Schema, counts func(*schemas.Column) bool) *rowHasher {
 	h := &rowHasher{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 	at := 0

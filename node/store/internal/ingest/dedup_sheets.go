@@ -18,9 +18,10 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// Each sheet of a workbook is imported as a separate file, but sheets may share rows. A sheet
-// therefore adds only the rows that the workbook's other imports lack. Older versions of choir did
-// not record which sheet they imported, so such an import may be from any sheet.
+// Each sheet of a spreadsheet workbook is imported as a separate file, but two sheets may contain
+// the same rows. Importing a sheet therefore adds only the rows that earlier imports of that
+// workbook do not contain. Older versions of choir did not record which sheet they imported, so an
+// import made by such a version may come from any sheet.
 
 // isWorkbook reports whether a file is a zip archive, possibly gzip-compressed. It consumes the
 // start of the file.
@@ -34,8 +35,9 @@ func isWorkbook(file io.Reader) bool {
 	return bytes.Equal(head, []byte("PK\x03\x04"))
 }
 
-// workbookImports returns the earlier imports of the same workbook: first those of the same sheet,
-// then those of an unknown sheet, then those of other sheets.
+// workbookImports returns the earlier imports of the workbook that is being imported. Imports of
+// the same sheet come first, then imports that did not record their sheet, then imports of other
+// sheets.
 func (f *fileWriter) workbookImports() []*engine.ImportRecord {
 	var same, unknown, others []*engine.ImportRecord
 	staged := f.file.to.Import
@@ -71,19 +73,25 @@ func formatsDiffer(a engine.SheetFormat, b engine.SheetFormat) bool {
 // sharedRows describes the rows of a sheet that earlier imports of the same workbook already
 // contain.
 type sharedRows struct {
-	rows    bitset                 // their row numbers in the sheet
-	count   int                    // number of these rows
-	holders []*engine.ImportRecord // the imports that contain them
+	rows    bitset                 // row numbers of the shared rows in the sheet
+	count   int                    // number of shared rows
+	holders []*engine.ImportRecord // earlier imports that contain the shared rows
 
-	// foreign is the number of shared rows in imports that are not known to be from this sheet.
-	foreign  int
-	unsure   int                    // other rows that match stored rows, possibly by chance
+	// foreign is the number of shared rows that were found in an import of a different sheet, or in
+	// an import that did not record its sheet.
+	foreign int
+	// unsure is the number of the sheet's rows that equal stored rows but are not treated as
+	// duplicates, because they may be equal by coincidence.
+	unsure   int
 	disjoint []*engine.ImportRecord // imports that seem to have rows that the sheet lacks
-	damaged  *engine.ImportRecord   // one of the holders that may be from this sheet and has lost rows
+	// damaged is an earlier import that may come from this same sheet and has lost rows to file
+	// damage. It is nil if there is no such import.
+	damaged *engine.ImportRecord
 }
 
-// findShared compares a sheet without keys with each import of its workbook. The old argument is
-// the earlier import of the same sheet, or nil.
+// findShared finds the rows of a sheet that earlier imports of the same workbook already contain.
+// The table has no key, so rows are compared by their values. The old argument is the earlier
+// import of the same sheet, or nil.
 func (f *fileWriter) findShared(
 	ctx context.Context, old *engine.ImportRecord, absent []string,
 ) (s sharedRows, err error) {
@@ -104,7 +112,9 @@ func (f *fileWriter) findShared(
 			continue
 		case mayBeSame && r.Lost > 0:
 			s.damaged = r
-		case f.missesRowsOf(r, v.Equal): // the sheet may also contain r's other rows, parsed differently
+		// Import r has rows that match no row of this sheet. The sheet may still contain those
+		// rows, if different format options gave them different values.
+		case f.missesRowsOf(r, v.Equal):
 			s.disjoint = append(s.disjoint, r)
 		}
 		s.rows.addAll(pairs)
@@ -116,9 +126,10 @@ func (f *fileWriter) findShared(
 	return s, nil
 }
 
-// shares reports whether this sheet's remaining rows truly duplicate the matching rows of another
-// sheet's import. They do if the matches cannot be coincidental, or if this sheet's first import
-// already treated them as duplicates.
+// shares decides whether the rows that this sheet has in common with another import of the workbook
+// are real duplicates. It returns true if the matches are unlikely to be a coincidence. It also
+// returns true if an earlier import of this sheet (old) already skipped rows as duplicates. With
+// OverlapAllow it always returns false.
 func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, left int) bool {
 	if v.Equal == 0 || f.src.Overlap == OverlapAllow {
 		return false
@@ -127,8 +138,9 @@ func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, 
 	return v.Overlaps || v.Distinct && contained || old != nil && old.Partial
 }
 
-// mergeSheet merges a sheet without keys that has no complete earlier import. The old argument is
-// its incomplete earlier import, or nil.
+// mergeSheet merges one sheet of a workbook into a table without a key. It skips the rows that
+// earlier imports of the workbook already contain. It is used if the sheet was never imported, or
+// if its earlier import is incomplete. The old argument is that incomplete import, or nil.
 func (f *fileWriter) mergeSheet(
 	ctx context.Context, old *engine.ImportRecord, done *Imported,
 ) (added, repeats *engine.ImportRecord, err error) {
@@ -177,9 +189,10 @@ func (f *fileWriter) mergeSheet(
 	return added, nil, err
 }
 
-// repeatsCommand reports whether this import seems to repeat one that an older version of choir
-// made: no format options are given, and the sheet appears to be the same. That version did not
-// fill merged cells, so some rows may differ.
+// repeatsCommand reports whether the user seems to be repeating an import that an older version of
+// choir made without recording the sheet. That is the case if no format options are given and the
+// sheet appears to be the same. Some rows may still differ, because the older version did not fill
+// in merged cells.
 func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	if f.src.readSettings().Settings != "" || s.damaged != nil || len(s.holders) != 1 ||
 		s.holders[0].Sheet != "" {
@@ -188,7 +201,9 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	old := s.holders[0]
 	asLong := f.file.rows == old.Rows || f.file.rows == old.Rows+old.Skipped
 	if !asLong || done.Added > 0 && !f.missesRowsOf(old, s.count) ||
-		done.Added == 0 && f.src.CSV.Sheet != "" { // it may be a different sheet with the same values
+		// The user chose a sheet explicitly, so this may be a different sheet that happens to have
+		// the same values.
+		done.Added == 0 && f.src.CSV.Sheet != "" {
 		return false
 	}
 	if done.Added > 0 {
@@ -204,8 +219,9 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 const sharedRowsHint = "if the sheets share rows, those rows are stored twice: delete the " +
 	"workbook's imports with choir data delete, then import only sheets that share no rows"
 
-// backfillSharedOwners copies row owners from the sheet to the matching rows of the given imports.
-// It returns the number of matched rows.
+// backfillSharedOwners fills in the row owner (the customer) of stored rows that were imported
+// without one. It copies each owner from the matching row of the sheet, and considers only the
+// given imports. It returns the number of matched rows.
 func (f *fileWriter) backfillSharedOwners(
 	ctx context.Context, holders []*engine.ImportRecord, absent []string,
 ) (named int, err error) {
@@ -239,9 +255,12 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 		nameImports(others), hint)
 }
 
-// checkKeyedSheet runs checkDisjoint after a sheet with keys has been merged for the first time. If
-// the workbook has an import whose sheet is unknown, and this sheet may duplicate it, it returns
-// that import. Otherwise it returns nil.
+// checkKeyedSheet runs after a sheet has been merged into a table with a key for the first time. It
+// calls checkDisjoint to detect rows that may now be stored twice, because their keys were parsed
+// differently.
+//
+// An earlier import of the workbook may not have recorded its sheet. If this sheet may be a repeat
+// of that import, checkKeyedSheet returns the import. Otherwise it returns nil.
 func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportRecord, err error) {
 	var apart []*engine.ImportRecord
 	for _, r := range f.workbookImports() {
@@ -264,9 +283,13 @@ func (f *fileWriter) keysDependOnFormat() bool {
 	})
 }
 
-// checkDisjoint examines imports whose rows a new sheet does not seem to contain. It warns if the
-// sheet could still contain those rows, parsed differently. If the strict argument is true, an
-// import whose sheet is unknown causes an error.
+// checkDisjoint guards against storing a workbook's rows twice. The apart argument lists earlier
+// imports of the workbook that have rows without a match in the new sheet. The sheet may still
+// contain those rows if it was read with different format options, so checkDisjoint warns in that
+// case.
+//
+// If the strict argument is true and one of the imports did not record its sheet, checkDisjoint
+// returns an error instead, unless the user has allowed overlaps.
 func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {

@@ -28,38 +28,52 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // each index page and each block once, whatever the order of the rows, and keeps one bit per row in
 // memory.
 //
-// A changed row is replaced in place. It keeps its import, its split and the period in which it was
-// first seen. It gets a new arrival time; otherwise its updated timestamp would appear to be in the
-// future, and the row would expire early.
+// A changed row is replaced in place. It keeps its import, its split and the day on which it was
+// first seen. It gets a new arrival time. Otherwise its updated timestamp could be later than its
+// arrival and so appear to be in the future, and the row would expire early.
 type upsert struct {
 	tx     *table.Tx
 	name   string // file name, for error messages
 	keys   *schemas.Keys
 	hasher *rowHasher
 	times  forget.Times
-	// histories locates the derived history columns, which are cleared before a row is stored.
-	// Otherwise a replaced row's values would survive in other rows' histories.
+	// histories locates the derived history columns, which hold sequences of ids from earlier rows.
+	// These columns are cleared before a row is stored. Otherwise, when a row is replaced, its old
+	// values would survive in the history columns of other rows.
 	histories   *forget.Histories
-	index       *table.KeyIndex // nil until match runs
+	index       *table.KeyIndex // the table's key index; nil until match opens it
 	absent      absentSets
 	timeChanges timeChanges
-	changed     changedValues    // nil for a batch
-	review      *validate.Review // validation of the incoming rows; may be nil
+	// changed collects the numbers that a file adds or replaces, for validation. It is nil if the
+	// rows come from a batch.
+	changed changedValues
+	review  *validate.Review // validation of the incoming rows; may be nil
 
-	corrections corrections // zero until match runs
+	// corrections clears validation warnings when the flagged rows are replaced with corrected
+	// rows. The match method initialises it.
+	corrections corrections
 
 	// row returns incoming row n, counting from 0. The result is valid until the next call. Access
 	// in ascending order is fast.
-	row      func(n int) (schemas.Row, error)
-	replaced func(before, after schemas.Row, wasHidden bool) // may be nil
-	// maps a line to its file in a directory (see readers.CSV); may be nil
+	row func(n int) (schemas.Row, error)
+	// replaced is called for each stored row that is replaced. It may be nil.
+	replaced func(before, after schemas.Row, wasHidden bool)
+	// place is used if the input is a directory of files. It converts a line number in the whole
+	// input to a file name and a line number in that file (see readers.CSV). It may be nil.
 	place *func(line int) (part string, own int)
-	// onlyAdds disables replacements. All matched rows then count as unchanged.
+	// onlyAdds is true if stored rows must not be replaced, which is the case when a batch is
+	// retried. An incoming row that the table already has is then counted as unchanged, even if its
+	// values differ.
 	onlyAdds bool
 
-	byKey   *sorter.Sorter // records: key and row number, content hash, line, absent set
-	matched []uint64       // one bit per incoming row, set if the table has the row
-	// rows whose key is indexed but whose stored row is gone: row number, 0, first seen
+	// byKey holds one record per incoming row, sorted by key. A record contains the key and the row
+	// number, a hash of the row's values, the line number, and the number that absentSets assigned
+	// to the row's missing columns.
+	byKey   *sorter.Sorter
+	matched []uint64 // one bit per incoming row, set if the table has the row
+	// returning holds the incoming rows whose key is in the index although the stored row has been
+	// removed. These rows are added again with their original first-seen time. Each record contains
+	// the row number, 0, and that time.
 	returning *sorter.Sorter
 	pending   []replacement
 	counts    struct{ replaced, unchanged, recognised int }
@@ -83,8 +97,9 @@ func (u *upsert) close() {
 	}
 }
 
-// add records the next row, clears its derived history columns, and returns its key. The absent
-// argument lists the columns that the row lacks.
+// add registers the next incoming row for the merge, and returns its key. It clears the row's
+// derived history columns (sequences of ids from earlier rows). The absent argument lists the
+// columns that the row lacks.
 func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
 	key, ok := table.RowKey(u.keys, row)
 	if !ok {
@@ -115,8 +130,10 @@ func (u *upsert) match(ctx context.Context) (err error) {
 		return err
 	}
 	u.corrections = newCorrections(u.tx)
-	// Each record holds the block's place, the key and row number, the content hash, and the
-	// first-seen time with the absent set.
+	// Collect the incoming rows whose keys are in the index, sorted by the block that holds the
+	// stored row. Each record contains the Block.Place, the key and the row number, and a hash of
+	// the row's values. Its last field combines the key's first-seen time with the number that
+	// absentSets assigned to the row's missing columns.
 	known := u.tx.NewSorter()
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
@@ -174,9 +191,9 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 		u.repeatedKeyHint()), ErrRepeatedKey)
 }
 
-// repeatedKeyHint returns the hint for the error about duplicate keys. If the keys appear to have
-// been rounded, the hint explains that instead of advising another key column, which would hide the
-// rounding.
+// repeatedKeyHint returns the hint for the error about duplicate keys. The usual hint is to add
+// another key column. If validation found that the keys appear to have been rounded, the hint
+// reports the rounding instead, because another key column would only hide that problem.
 func (u *upsert) repeatedKeyHint() string {
 	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
 		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
@@ -186,8 +203,9 @@ func (u *upsert) repeatedKeyHint() string {
 	return "set key: true on another column that distinguishes these rows, or remove the duplicates"
 }
 
-// compare compares a group of incoming rows, sorted by key, with the block that the index lists for
-// their keys.
+// compare compares incoming rows with the stored rows that have the same keys, and schedules the
+// changed rows for replacement. The group must be sorted by key, and the key index must map all of
+// its keys to the same block.
 func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	place := group[0][0]
 	err := u.tx.Read(place, rows)
@@ -227,8 +245,9 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	return u.replace(false)
 }
 
-// revives reports whether a stored row has expired based on its arrival time rather than its own
-// timestamp. Importing such a row again restarts its retention period, just as if it had already
+// revives reports whether importing a row again makes its expired stored copy usable again. That is
+// the case if the stored row's age is measured from its arrival, and not from a timestamp of its
+// own. The import then restarts the row's retention period, just as if the expired copy had already
 // been destroyed.
 func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	m := &rows.Meta[i]
@@ -239,19 +258,21 @@ func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	return !dated
 }
 
-// replacement records that incoming row n replaces row i of the block at place.
+// replacement records that incoming row n will replace a stored row. The stored row is row i of the
+// block with the given Block.Place.
 type replacement struct {
 	place  uint64
 	i, n   int
 	row    schemas.Row
-	absent uint16 // see absentSets
+	absent uint16 // identifies the columns that the incoming row lacks; see absentSets
 }
 
 // full reports whether the rows of the pending replacements would use about 4 MiB or more.
 func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >= 1<<19 }
 
-// replace applies the pending replacements. The newKeys argument is true if the stored rows had no
-// keys.
+// replace overwrites stored rows with the incoming rows that are listed in u.pending. The newKeys
+// argument is true if the stored rows had no keys until now. In that case their keys are added to
+// the index, and the rows keep their arrival times.
 func (u *upsert) replace(newKeys bool) error {
 	all, now := u.pending, u.tx.Now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
@@ -299,7 +320,8 @@ func (u *upsert) replace(newKeys bool) error {
 // appendNewRows appends the rows that the table does not have yet, and flushes the index.
 func (u *upsert) appendNewRows(ctx context.Context, a *engine.Appender) error {
 	next := 0
-	// first: when the key of row number end was first seen
+	// addUpTo appends the new rows up to and including row number end. The "first" argument is the
+	// time at which the key of that last row was first seen, or 0 if the key is new.
 	addUpTo := func(end int, first int64) error {
 		for ; next <= end; next++ {
 			if u.isMatched(next) {
@@ -367,8 +389,9 @@ func (u *upsert) mergeFile(
 	case u.newRows() == file.rows && u.returning.Len() == 0 && first == staged.Now:
 		return staged.Import, u.indexAll(file)
 	}
-	// Copy the new rows into full blocks. Deleting the other rows from the staged blocks could
-	// leave very many small blocks.
+	// The staged blocks cannot be kept as they are, for example because the table already has some
+	// of their rows. Copy the new rows into fresh, full blocks. Deleting the unwanted rows from the
+	// staged blocks instead could leave very many small blocks.
 	own := *staged.Import
 	own.ID = tx.NewImportID()
 	a := tx.AddImport(own)

@@ -38,11 +38,12 @@ func (im *Importer) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	return tx.Commit()
 }
 
-// formatOptions combines a source's format options with those that the table has saved. A file may
-// set the table's time zone only if the table is empty, because stored rows and prediction requests
-// derive their hours from the existing zone. The served argument is true if the node serves a
-// release. In that case, the file may set the zone only if the user gave an explicit zone other
-// than UTC.
+// formatOptions combines a source's format options with those that the table has saved.
+//
+// It also decides whether the file may set the table's time zone. The table must be empty, because
+// the hour of day in stored rows and in prediction requests is computed in the existing zone. If
+// the node serves a release (the served argument is true), the user must also have given an
+// explicit zone other than UTC.
 func (im *Importer) formatOptions(src *Source, served bool) (readers.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
@@ -103,8 +104,9 @@ func saveDialect(tx *table.Tx, read validate.Skipped) error {
 	return editDialect(tx, func(d *dialects.Dialect) { *d = *read.Dialect })
 }
 
-// clearFileZone prepares for a schema change that changes the time zone. If the zone in the table's
-// saved format options is the old schema's zone, it clears that option.
+// clearFileZone is called before the table's schema is replaced with the next one. The saved format
+// options include a time zone for reading files. If that zone equals the old schema's zone and the
+// next schema has a different zone, clearFileZone removes the zone from the saved options.
 func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	if tx.Schema() == nil || next.Zone() == tx.Schema().Zone() {
 		return nil
@@ -116,9 +118,10 @@ func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	})
 }
 
-// useArrowZones prepares for a schema change. If an empty table gets a schema without a time zone,
-// it sets ArrowZones in the saved format options. Hours from Parquet files are then local hours,
-// like those in prediction requests.
+// useArrowZones is called before the table's schema is replaced with the next one. If the table is
+// empty and the next schema has no time zone, it sets ArrowZones in the saved format options. The
+// hour of day of a timestamp in a Parquet file is then taken in local time, as it is for prediction
+// requests.
 func useArrowZones(tx *table.Tx, next *schemas.Schema) error {
 	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.Base()) {
 		return nil

@@ -25,31 +25,37 @@ type Outcome struct {
 	// copy of the row per item, and only the labels differ.
 	Rows   []schemas.Row
 	Basket bool // the outcome is a set of items, and more may be added later
-	// Undated is true if the row's timestamp was filled in after the prediction. A tombstone then
-	// treats the row as older than the erasure.
+	// Undated is true if the client sent the row again with its feedback but without a timestamp,
+	// so that one was filled in after the prediction. If the row's owner has been erased, the row
+	// is then treated as older than the erasure.
 	Undated bool
-	// Zoneless is true if the row's timestamp had no time zone, so it may be a local time from
-	// before an erasure.
+	// Zoneless is true if the row's timestamp had no time zone. This matters if the row's owner has
+	// been erased: the timestamp may be a local time, so the row may predate the erasure even if it
+	// looks newer.
 	Zoneless bool
 }
 
 // Taken describes the changes made by GrowByOutcomes.
 type Taken struct {
-	Added     [][]schemas.Row // per outcome, its new rows as stored
-	Given     [][]int         // for each row of Added, its index in the outcome's Rows
+	Added     [][]schemas.Row // the rows that were added for each outcome, as stored
+	Given     [][]int         // Given[i][k] is the index of row Added[i][k] in the Rows of outcome i.
 	Corrected int             // number of rows that were relabelled or removed
-	// Before and After hold the old and new values of all rows of the outcomes that changed.
+	// Before and After describe the outcomes that changed. Before holds all of their rows as they
+	// were stored before the call, and After holds all of their rows afterwards.
 	Before, After []schemas.Row
 	// Expired counts the rows that were skipped because they are older than the retention period.
 	// Blocked counts those that were skipped because their row owner was erased.
 	Expired, Blocked int
 
-	Grown  growth.Grown    // what the rows added to the table's schema
-	Schema *schemas.Schema // schema of the rows above; nil unless they extended the schema
+	Grown growth.Grown // what the rows added to the table's schema
+	// Schema is the schema of the rows in Added, Before and After. It is nil unless the rows
+	// extended the table's schema, or had to be converted because a category was removed from it.
+	Schema *schemas.Schema
 }
 
-// GrowByOutcomes is like Store.AddOutcomes, and also extends the table's schema. The argument g
-// tracks the extensions that the rows needed when they were read. It may be nil.
+// GrowByOutcomes is like Store.AddOutcomes, but also adds the rows' new categories, ids and ranges
+// to the table's schema. The argument g holds the additions that were collected while the rows were
+// parsed. It may be nil.
 func (im *Importer) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
@@ -89,13 +95,14 @@ type feedbackPlan struct {
 // feedbackRow is a stored or planned feedback row.
 type feedbackRow struct {
 	key   engine.FeedbackKey
-	place uint64 // place of the row's block; 0 for a new row
+	place uint64 // Block.Place of the row's block; 0 for a new row
 	row   schemas.Row
 	meta  engine.Meta
 }
 
-// itemKey returns the key of row i of an outcome, counting from 0. The key contains the item's
-// position rather than its name, because keys are not encrypted.
+// itemKey returns the feedback key under which row i of an outcome is stored, counting from 0. An
+// outcome that is a set of items has one row per item. The key is derived from the item's position
+// and not from its name, because feedback keys are not encrypted.
 func itemKey(id string, i int) engine.FeedbackKey {
 	if i > 0 {
 		id = fmt.Sprintf("%s#%d", id, i+1)
@@ -134,7 +141,9 @@ func admitOutcomes(
 		t.Grown, err = growSchema(tx, g, rows)
 		t.Schema = tx.Schema()
 	} else if g != nil {
-		t.Grown = g.Grown() // report values that were read as missing
+		// The schema does not change, but the caller still needs the report of unknown values that
+		// were read as missing.
+		t.Grown = g.Grown()
 	}
 	return outcomes, err
 }
@@ -167,9 +176,10 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 	return nil
 }
 
-// noteGiven updates p.Given for the last outcome. For each row that the outcome added, it records
-// the row's index among the admitted rows. It cannot use the caller's rows, in which a label may
-// have a different category number.
+// noteGiven appends to p.Given the indexes for the outcome that was planned last. For each row that
+// this outcome added, it finds the row with the same label in the argument, which holds the
+// outcome's rows after conversion to the table's schema. The caller's original rows cannot be used,
+// because the conversion may change a label's category number.
 func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	var given []int
 	at := p.schema.LabelPlace()
@@ -200,8 +210,8 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	return nil
 }
 
-// storedFeedback returns the stored rows of an outcome. The rows argument caches the last block
-// between calls.
+// storedFeedback returns the feedback rows that are stored for the outcome with the given id. The
+// rows argument is a buffer that keeps the most recently read block for the next call.
 func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbackRow, err error) {
 	for {
 		key := itemKey(id, len(known))
@@ -220,7 +230,8 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	at, meta := p.schema.LabelPlace(), engine.Meta{}
 	var inputs schemas.Row
 	var labels []float64
-	if len(o.Rows) > 0 { // empty if the table already has other rows with these keys
+	// The outcome has no rows left if all of its keys already belong to other rows of the table.
+	if len(o.Rows) > 0 {
 		inputs = o.Rows[0]
 	}
 	for _, a := range known {
@@ -266,9 +277,13 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 
 // writeFeedback applies the plan and commits.
 func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
-	tx.UseReserve() // outcomes are small and cannot be resent later
+	// Feedback may use the reserved disk space, because outcomes are small and cannot be sent again
+	// later.
+	tx.UseReserve()
 	tx.AllowJournal(len(p.writes))
-	edits := map[uint64]map[engine.FeedbackKey]feedbackRow{} // by block place; a nil row means removal
+	// Group the changes to stored rows by Block.Place. A change whose row is nil removes the stored
+	// row.
+	edits := map[uint64]map[engine.FeedbackKey]feedbackRow{}
 	for _, a := range p.removed {
 		a.row = nil
 		p.writes = append(p.writes, a)
@@ -288,7 +303,9 @@ func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
 			return err
 		}
 	}
-	if len(p.writes) == 0 { // only rows of other imports were corrected
+	// No feedback rows need writing. The outcomes only corrected the labels of rows in other
+	// imports.
+	if len(p.writes) == 0 {
 		return tx.Commit()
 	}
 	to := feedbackAppender(tx)
@@ -304,8 +321,9 @@ func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
 	return tx.Commit()
 }
 
-// write appends a row if it is new, and adds its key to the index. Corrected rows are indexed too,
-// because their key changes if it includes the label.
+// write appends a feedback row if it is new, and adds the row's key to the key index. It also
+// indexes a row whose label was corrected, because the label may be one of the key columns, in
+// which case the key has changed.
 func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 	if a.row == nil {
 		return nil
@@ -351,13 +369,15 @@ func (o *Outcome) timing() forget.Timing {
 	return forget.Exact
 }
 
-// admit reports whether an outcome may be stored. It replaces o.Rows with copies, because the gate
-// may modify them.
+// admit reports whether an outcome may be stored, which means that it has not expired and is not
+// blocked by a tombstone. It replaces o.Rows with copies, because Gate.Admit may modify the rows.
 func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 	o.Rows = slices.Clone(o.Rows)
 	for i := range o.Rows {
 		o.Rows[i] = slices.Clone(o.Rows[i])
-		admitted = gate.Admit(o.Rows[i], o.timing()) // same result for all rows, as only labels differ
+		// The result is the same for every row of the outcome, because the rows differ only in
+		// their labels.
+		admitted = gate.Admit(o.Rows[i], o.timing())
 	}
 	return admitted
 }
@@ -374,8 +394,9 @@ func feedbackAppender(tx *table.Tx) (a *engine.Appender) {
 	return a
 }
 
-// usualShares returns the split proportions that most imports use, among the imports with both
-// training and validation rows. On a tie, the later proportions win.
+// usualShares returns the split proportions to use for feedback rows, which are the proportions
+// that most of the table's imports use. It considers only imports whose proportions include both
+// training and validation rows. On a tie, the proportions of the later import are used.
 func usualShares(st *engine.State) engine.Shares {
 	usual, uses := engine.DefaultShares(), map[engine.Shares]int{}
 	for _, r := range st.Imports {
@@ -385,7 +406,9 @@ func usualShares(st *engine.State) engine.Shares {
 			if uses[s]++; uses[s] >= uses[usual] {
 				usual = s
 			}
-		case len(uses) == 0: // no other import is left; use the proportions that feedback has used so far
+		// No other suitable import has been found, so keep the proportions that the feedback import
+		// already uses.
+		case len(uses) == 0:
 			usual = s
 		}
 	}
@@ -393,12 +416,14 @@ func usualShares(st *engine.State) engine.Shares {
 }
 
 // partOf returns the split for row i of the outcome with the given id. The known argument holds the
-// outcome's stored rows. The rules are:
+// rows that are already stored for this outcome. The first rule that applies decides:
 //
-//   - A stored label keeps its split, even if a correction moves it to another position.
-//   - A stored row keeps its split if its label is corrected.
-//   - A new row is assigned by its key, as in an import.
-//   - A row without a key is assigned by the outcome's id, so that a basket stays together.
+//   - If a stored row has the same label, its split is used, even if the label now has another
+//     position in the outcome.
+//   - If the row corrects the label of the stored row at position i, that row's split is used.
+//   - If the row has a key, the split is derived from the key, as in an import.
+//   - Otherwise the split is derived from the outcome's id, so that all rows of one outcome are in
+//     the same split.
 func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) engine.Part {
 	at := p.schema.LabelPlace()
 	k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] })

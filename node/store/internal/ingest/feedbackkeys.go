@@ -12,14 +12,17 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// feedbackKeys prevents feedback from adding a row whose key is already in the table. The existing
-// row came from a file or another prediction, and its label is treated as the earlier outcome.
+// feedbackKeys prevents feedback from adding a row whose key is already in the table. Such a key
+// belongs to a row from a file or from another prediction. The label of that row is treated as an
+// outcome that was reported earlier.
 type feedbackKeys struct {
-	tx     *table.Tx
-	keys   *schemas.Keys            // nil if the table has no key
-	index  *table.KeyIndex          // nil until a row has a key
-	labels map[keyindex.Key]float64 // label for each key in this request
-	rows   engine.Rows              // the last block read, including corrections
+	tx   *table.Tx
+	keys *schemas.Keys // nil if the table has no key
+	// the table's key index; nil until keyOf first sees a row with a key
+	index *table.KeyIndex
+	// labels holds the label of each key that the current request has contained so far.
+	labels map[keyindex.Key]float64
+	rows   engine.Rows // the last block read, including corrections
 }
 
 func newFeedbackKeys(tx *table.Tx) *feedbackKeys {
@@ -47,9 +50,10 @@ func (f *feedbackKeys) close() {
 	}
 }
 
-// others returns the rows of an outcome whose keys are not used by any other row in the table. The
-// known argument holds the outcome's own stored rows. If another row does use a key, and the
-// replace argument is true, that row's label is corrected.
+// others returns the rows of an outcome that should be stored as feedback. It omits a row if its
+// key already belongs to a row from a file or from another prediction. If the replace argument is
+// true, it corrects the label of that existing row instead. The known argument holds the rows that
+// are already stored for this outcome.
 func (f *feedbackKeys) others(
 	o Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
@@ -58,7 +62,9 @@ func (f *feedbackKeys) others(
 	}
 	at := f.tx.Schema().LabelPlace()
 	for _, row := range o.Rows {
-		if len(known) > 0 { // the row will be stored with the inputs of the outcome's stored rows
+		// This outcome already has stored rows, and the new row will reuse their input values.
+		// Compute the key from those values and the new label.
+		if len(known) > 0 {
 			label := row[at]
 			row = slices.Clone(known[len(known)-1].row)
 			row[at] = label
@@ -91,9 +97,9 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	})
 }
 
-// elsewhere reports whether a stored row has the given key, ignoring the outcome's own rows
-// (known). If that row has a different label, the label is corrected if the replace argument is
-// true. Otherwise an error is returned.
+// elsewhere reports whether the key belongs to a stored row that is not one of the current
+// outcome's own rows (known). If that row's label differs from the given label, elsewhere returns
+// an error. If the replace argument is true, it corrects the label instead.
 func (f *feedbackKeys) elsewhere(
 	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
@@ -139,7 +145,7 @@ func (f *feedbackKeys) first(row schemas.Row) (int64, error) {
 	return e.First, err
 }
 
-// note adds a stored row to the index, if it has a key.
+// note adds the key of a stored row to the key index. It does nothing if the row has no key.
 func (f *feedbackKeys) note(row schemas.Row, place uint64, first int64) error {
 	key, ok, err := f.keyOf(row)
 	if !ok {

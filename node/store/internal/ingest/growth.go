@@ -13,14 +13,15 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rows are read without the edit lock, using a private growth.Growth. In the meantime other writers
-// may change the table's vocabulary, and expired or blocked rows may be dropped. So once the lock
-// is held, the remaining rows are rebased onto the table's current schema, and the schema changes
-// that they need are committed with them.
+// Incoming rows are parsed without holding the table's edit lock. Their new categories, ids and
+// ranges are collected in a growth.Growth, which has its own copy of the schema. In the meantime
+// other writers may change the table's vocabulary, and some incoming rows may be dropped as expired
+// or blocked by a tombstone. Once the lock is held, the remaining rows are therefore converted to
+// the table's current schema. The schema changes that they need are committed together with them.
 
-// growSchema converts admitted rows to the table's schema in place, and extends that schema for
-// them in the transaction. The rows must have been read with the schema of g. The transaction must
-// hold the lock.
+// growSchema adds the rows' new categories, ids and ranges to the table's schema, and converts the
+// rows to that schema in place. The rows must have been parsed with the schema of g, and expired or
+// blocked rows must already have been removed. The transaction must hold the lock.
 func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grown, error) {
 	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
@@ -31,7 +32,8 @@ func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grow
 }
 
 // rebaseGrowth is like growSchema, but takes an iterator function instead of a slice. The iterator
-// must pass every row to the adopt callback. It is not called if the rows need no conversion.
+// must pass every row to the adopt callback, which converts the row. The iterator is not called if
+// the rows need no conversion.
 func rebaseGrowth(
 	tx *table.Tx, g *growth.Growth, each func(adopt func(schemas.Row) error) error,
 ) (growth.Grown, error) {
@@ -46,8 +48,8 @@ func rebaseGrowth(
 	return applySchemaGrowth(tx, next)
 }
 
-// applySchemaGrowth stages g's schema in the transaction. g must be based on the table's current
-// schema.
+// applySchemaGrowth makes the extended schema of g the table's new schema when the transaction
+// commits. The argument g must have started from the table's current schema.
 func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 	tx.UseSchema(tx.Base().Schema)
 	if g.Changed() {
@@ -59,7 +61,8 @@ func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 	return g.Grown(), nil
 }
 
-// grow extends the table's schema for the staged rows. The transaction must hold the lock.
+// grow adds the new categories, ids and ranges in the file's rows to the table's schema. The
+// transaction must hold the lock.
 func (f *fileWriter) grow(ctx context.Context) (grown growth.Grown, err error) {
 	tx, renumbered := f.tx, false
 	if tx.Base().Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
@@ -98,7 +101,7 @@ func (f *stagedRows) convert(
 			return false, err
 		}
 	}
-	f.batch = engine.Rows{} // the cached block may be stale
+	f.batch = engine.Rows{} // Discard the cached block, because its rows may just have been rewritten.
 	return changed, nil
 }
 

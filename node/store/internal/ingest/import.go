@@ -31,20 +31,23 @@ type Imported struct {
 
 	Replaced  int `json:"replaced"`  // stored rows that had the same key but different values
 	Unchanged int `json:"unchanged"` // rows whose key and values the table already had
-	// Recognised is the number of stored rows without a key that matched rows of the file and
-	// received their keys.
+	// Recognised is the number of stored rows that received a key from this file. These rows were
+	// stored before the table had a key, and were matched to the file's rows by their values.
 	Recognised int `json:"recognised"`
-	// Named is the number of stored rows without a row owner that matched rows of the file and
-	// received their owners. It applies only to tables without a key.
+	// Named is the number of stored rows that received a row owner (a customer) from this file.
+	// These rows were stored without an owner, and were matched to the file's rows by their values.
+	// It applies only to tables without a key.
 	Named   int `json:"named,omitempty"`
 	Expired int `json:"expired"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked"` // rows skipped because their row owner was erased
-	// Erased is the number of stored copies of blocked rows that were destroyed. The original
-	// erasure missed them because they had no row owner.
+	// Erased is the number of stored rows that this import destroyed because the file showed that
+	// they belong to an erased customer. The original erasure missed these rows, because they were
+	// stored without a row owner.
 	Erased int `json:"erased,omitempty"`
 	// Overlap is a warning, with a hint, about rows that are stored twice. It is usually empty.
 	Overlap string `json:"overlap,omitempty"`
-	// Grown reports how the rows extended the schema, if it has Grow set.
+	// Grown reports the categories, ids and ranges that the rows added to the schema. Only a schema
+	// that sets Grow is extended in this way.
 	Grown growth.Grown `json:"grown,omitempty"`
 }
 
@@ -124,7 +127,9 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 			return skipped, err
 		}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
-		// The digest is complete, because a workbook is read in full before its first row.
+		// The sheet could not be imported, so check whether it was imported before. The digest
+		// covers the whole file despite the error, because a workbook is read in full before its
+		// first row is parsed.
 		old = repeatedImport(im.table.State(), in.digest(), &src)
 	}
 	noOwners := old != nil && errors.Is(err, validate.ErrMissingColumn)
@@ -153,9 +158,13 @@ func (im *Importer) ImportIDX(
 	})
 }
 
-// importedBefore looks up an earlier import of the file by its digest, if the file is seekable. It
-// returns nil for a table with a key, because the file's rows may have been replaced or deleted
-// since. It also returns nil for a workbook, because the digest does not identify the sheet.
+// importedBefore returns the earlier import of the same file, which it finds by the file's digest.
+// It returns nil if there is none, and in these cases:
+//
+//   - The file is not seekable.
+//   - The table has a key. The file's rows may then have been replaced or deleted since the earlier
+//     import.
+//   - The file is a workbook, whose digest does not identify the sheet.
 func (im *Importer) importedBefore(
 	ctx context.Context, r io.Reader, src *Source,
 ) (*engine.Import, error) {
@@ -193,7 +202,8 @@ func (im *Importer) notImported(src Source, err error) error {
 	return usererr.WithKind(err, ErrNotImported)
 }
 
-// importRows stages rows in several database transactions. The last one makes them visible.
+// importRows imports the rows that the read callback produces. It writes them in several database
+// transactions, and they become visible only when the last transaction commits.
 func (im *Importer) importRows(
 	ctx context.Context, src Source, read func(*growth.Growth, rowAdder) (validate.Skipped, error),
 	digest func() string,
@@ -205,7 +215,9 @@ func (im *Importer) importRows(
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
 	var done Imported
-	admitted := f.file.rows // saved now, because the merge drops duplicates
+	// Save the number of rows that are neither expired nor blocked. The merge may reduce
+	// f.file.rows when it drops duplicates.
+	admitted := f.file.rows
 	err = errors.Join(err, ctx.Err())
 	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
 		err = noRows(f.baseSchema, src.Name, src.withoutTotals(skipped))
@@ -230,8 +242,8 @@ func (im *Importer) importRows(
 	return done, nil
 }
 
-// noRows returns the error for a file from which no row was added. For a schema with Grow, a file
-// without rows or without labels is not an error.
+// noRows returns the error for a file that has no usable rows. If the schema sets Grow, it returns
+// nil for a file that is empty or whose rows lack a label or a row owner.
 func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error {
 	switch {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):

@@ -22,15 +22,19 @@ type fileWriter struct {
 	src     Source
 	file    stagedRows
 	gate    *forget.Gate
-	part    engine.Part // split of all rows; empty if assigned by key or file digest
-	upsert  *upsert     // nil if the table has no key
+	// part is the split that all rows go to. It is empty if the rows are divided among several
+	// splits, by their keys or by the file's digest.
+	part   engine.Part
+	upsert *upsert // nil if the table has no key
 
 	blocked blockedRows
 
 	sheetWarnings []string // warnings about rows that a sheet may share with other sheets
 
 	baseSchema *schemas.Schema // the table's schema when the import started
-	growth     *growth.Growth  // the transaction uses its schema until the lock is taken
+	// growth collects the file's new categories, ids and ranges in a copy of the schema. The
+	// transaction validates rows against that copy until it acquires the edit lock.
+	growth *growth.Growth
 }
 
 // beginImport starts a transaction for a new import. The caller must close the returned writer.
@@ -55,7 +59,9 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	if tx.Schema().Keyed() {
 		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src), true
 		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
-		earlier, _ := im.Dialect() // any error is reported when the file is read
+		// Ignore an error here. The saved format options are loaded again when the file is read,
+		// and the error is reported then.
+		earlier, _ := im.Dialect()
 		f.upsert.timeChanges.explainBy(src.CSV, tx.Schema().Zone(), earlier.Zone)
 	}
 	return f, nil
@@ -124,13 +130,16 @@ func (f *fileWriter) commit(
 	case unchanged && old != nil:
 		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
 		done.Skipped.Warnings = f.sheetWarnings
-		// The rows are unchanged, but the new format options apply to later files.
+		// The file was imported before and changes no rows. If the user gave new format options,
+		// still pass them on, because they apply to later files.
 		if f.src.hasNewSettings(old) {
 			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
 		}
 		return done, nil
 	case unchanged && f.src.readSettings().Settings == "":
-		// a repeated file is no new evidence for the format options
+		// The file changes no rows and the user gave no format options. Do not save the options
+		// that were detected in it, because rows that the table already has are no new evidence for
+		// them.
 		skipped.Dialect, done.Skipped.Notes = nil, nil
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)

@@ -11,9 +11,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// restoreLostRows restores, from the original file, the rows that a repair dropped from an import
-// without keys. The rows get their original split and arrival time. It returns the import and the
-// number of restored rows.
+// restoreLostRows handles a file that is imported again after a repair dropped damaged rows from
+// its earlier import (old). It is for tables without a key. It adds the lost rows back, with their
+// original split and arrival time. It returns the import and the number of restored rows.
 func restoreLostRows(
 	ctx context.Context, tx *table.Tx, file *stagedRows, old *engine.ImportRecord,
 ) (_ *engine.ImportRecord, added int, err error) {
@@ -25,9 +25,9 @@ func restoreLostRows(
 	return r, added, err
 }
 
-// appendLostRows appends the file's rows that an import (old) has lost to that import. The has
-// callback reports whether the import still has a row, and the lacks argument is the number of rows
-// that it does not have.
+// appendLostRows copies rows from the file back into an earlier import (old) that lost them to
+// damage. The "has" callback reports whether that import still contains row n of the file. The
+// "lacks" argument is the number of the file's rows that the import does not contain.
 func appendLostRows(
 	tx *table.Tx, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
 ) (*engine.ImportRecord, error) {
@@ -52,8 +52,10 @@ func appendLostRows(
 	return to.Import, err
 }
 
-// findSurvivors reports which incoming rows an import still has, and how many it lacks. The rows
-// argument is the number of incoming rows, and the predicate selects the stored rows to compare.
+// findSurvivors compares incoming rows with an import that has lost rows to damage. It reports for
+// each incoming row whether the import still contains it, and returns the number of rows that are
+// missing. The rows argument is the number of incoming rows, and the predicate selects the stored
+// rows to compare.
 func findSurvivors(
 	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord,
 	counts table.Predicate,
@@ -69,8 +71,9 @@ func findSurvivors(
 	return had, lacks, err
 }
 
-// restoreLostRows handles a retried batch. It stores those of the batch's rows that a repair has
-// dropped. If there are none, the batch is still reported as already stored.
+// restoreLostRows handles a batch that was already stored and has been sent again. If a repair has
+// since dropped some of the batch's rows as damaged, it stores those rows again. Otherwise the
+// batch is reported as already stored.
 func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err error) {
 	if tx.Base().FindImport(func(r *engine.ImportRecord) bool { return r.Lost > 0 }) == nil {
 		return nil
@@ -93,9 +96,9 @@ func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err er
 	return tx.Commit()
 }
 
-// addLost implements restoreLostRows for a table without a key. It identifies the batch's stored
-// rows by their arrival time, which is the time of the batch's token or one second earlier.
-// Restored rows get their original split and arrival time.
+// addLost implements restoreLostRows for a table without a key. It recognises the batch's stored
+// rows by their arrival time. That is the time recorded with the batch's idempotency token, or one
+// second earlier. Restored rows get their original split and arrival time.
 func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 	own := b.findImport(tx)
 	if own == nil || own.Lost == 0 {

@@ -16,7 +16,8 @@ func (im *Importer) SetSchema(schema *schemas.Schema) error {
 	if err := schema.Validate(); err != nil {
 		return err
 	}
-	if _, next, err := im.planSchema(schema); next == nil { // fast path that avoids the edit lock
+	// Return without taking the edit lock if the schema is rejected or nothing would change.
+	if _, next, err := im.planSchema(schema); next == nil {
 		return err
 	}
 	tx, err := im.table.Edit(context.Background())
@@ -56,12 +57,17 @@ func (im *Importer) planSchema(
 
 // schemaChange holds the values that SetSchema will store.
 type schemaChange struct {
-	schema   *schemas.Schema // a private copy; nil if the schema is unchanged
-	declared *table.Declared // nil if the table needs no Declared record
+	// schema is the new schema, as a copy that the caller cannot modify. It is nil if the schema is
+	// unchanged.
+	schema *schemas.Schema
+	// declared is the new record of the schemas that users have set. It is nil if the table needs
+	// no such record.
+	declared *table.Declared
 }
 
-// nextSchema computes the change for the given schema, or returns nil if there is none. It must be
-// called within HoldStaging.
+// nextSchema computes what SetSchema must store for the given schema. It returns nil if nothing
+// would change. Call it from the callback of HoldStaging, which prevents imports from starting or
+// ending. The importing argument is true if an import is in progress.
 func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schemaChange, err error) {
 	given = table.WithoutDigests(given)
 	st, record := im.table.State(), im.table.Declared()
@@ -134,8 +140,8 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 // A later file may have values in such a column for rows that were stored without it.
 const addedColumnsValue = "gained columns"
 
-// addedColumns returns the column names stored in addedColumnsValue. It returns nil if that value
-// is missing or invalid.
+// addedColumns returns the names of the columns that some stored rows may lack (see
+// addedColumnsValue). It returns nil if the stored list is missing or invalid.
 func addedColumns(tx *table.Tx) (names []string) {
 	if b, _ := tx.Value(addedColumnsValue); json.Unmarshal(b, &names) != nil {
 		return nil
@@ -143,7 +149,8 @@ func addedColumns(tx *table.Tx) (names []string) {
 	return names
 }
 
-// noteAddedColumns records the columns that the new schema (next) adds.
+// noteAddedColumns records the columns that the new schema (next) adds, because the rows that are
+// already stored lack them. It ignores key and owner columns.
 func noteAddedColumns(tx *table.Tx, next *schemas.Schema) error {
 	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(addedColumnsValue)

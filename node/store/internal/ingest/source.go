@@ -35,10 +35,12 @@ type Source struct {
 
 	Overlap Overlap // how to handle duplicate rows in a table without a key
 
-	dry   *dryRun // nil for a real import
-	batch bool    // set by Append, which uses the table's Dialect and zone but never changes them
+	dry *dryRun // nil for a real import
+	// batch is true if the rows come from Append and not from a file import. A batch uses the
+	// table's saved format options and time zone, but never changes them.
+	batch bool
 	// Unrelated is true if the rows are not in the format of the table's usual files. The table's
-	// Dialect is then neither used nor changed.
+	// saved format options are then neither used nor changed.
 	Unrelated bool
 }
 
@@ -53,8 +55,9 @@ func (src *Source) shares() (engine.Shares, error) {
 	return src.Shares, src.Shares.Validate()
 }
 
-// watchZones makes the source's reader report which timestamps have no time zone. Only tombstones
-// need this, so it is enabled only if there are any.
+// watchZones makes the source's reader report which timestamps have no time zone. This is needed
+// only to decide whether a row of an erased customer predates the erasure, so it is enabled only if
+// the node has tombstones.
 func (im *Importer) watchZones(src *Source) {
 	src.CSV.Zoneless = nil
 	if len(im.table.Policy().Tombstones()) > 0 {
@@ -105,8 +108,8 @@ func (in *Input) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// digest returns the digest of the bytes read so far and of the row filter. A different filter
-// selects different rows from the same file.
+// digest returns a digest that covers the bytes read so far and the source's row filter. The filter
+// is included because a different filter selects different rows from the same file.
 func (in *Input) digest() string {
 	return in.src.CSV.Filter.Digest(hex.EncodeToString(in.sum.Sum(nil)))
 }
@@ -132,14 +135,18 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 		how.Room = &readers.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}
 	}
 	each := func(line int, row schemas.Row) error {
-		if err := in.ctx.Err(); err != nil { // in.Read no longer checks ctx once a file is copied to disk
+		// Check for cancellation at each row. Some formats are first copied to a temporary file,
+		// and after that the check in Input.Read no longer runs.
+		if err := in.ctx.Err(); err != nil {
 			return err
 		}
 		return add(line, row)
 	}
 	read, err := in.src.Format.Read(in, in.src.Name, schema, how, each)
 	switch zone := cmp.Or(read.Zone, schema.Zone()); {
-	case in.src.batch: // a batch must not change how files are read
+	// A batch must not change the table's saved format options, so discard the options that were
+	// detected in it.
+	case in.src.batch:
 		read.Dialect, read.Notes = nil, nil
 	case served && zone != release:
 		read.Notes = append([]string{zoneMismatchNote(zone, release)}, read.Notes...)

@@ -15,15 +15,18 @@ type stagedRows struct {
 	tx     *table.Tx
 	to     *engine.Appender
 	rows   int
-	places []uint64 // place of each block
+	places []uint64 // Block.Place of each block
 	starts []int    // 0-based number of each block's first row
 	batch  engine.Rows
 
-	read     int      // number of rows read, including expired and blocked rows
-	admitted []uint64 // one bit per row read, set if the row was admitted
+	read int // number of rows read, including expired and blocked rows
+	// admitted has one bit per row read. The bit is set if the row was kept, because it was neither
+	// expired nor blocked by a tombstone.
+	admitted []uint64
 }
 
-// count records whether the next row of the file was admitted.
+// count records that another row of the file was read. The argument is false if the row was skipped
+// as expired or blocked by a tombstone.
 func (f *stagedRows) count(admitted bool) {
 	if f.read%64 == 0 {
 		f.admitted = append(f.admitted, 0)
@@ -34,9 +37,9 @@ func (f *stagedRows) count(admitted bool) {
 	f.read++
 }
 
-// numbers returns a function that yields the 1-based position in the file of each staged row in
-// turn. Positions include expired and blocked rows, so that an erasure or expiry does not change
-// the split of any other row.
+// numbers returns an iterator over the positions of the staged rows in the file, counting from 1. A
+// row's split depends on its position. Rows that were skipped as expired or blocked are therefore
+// counted too, so that an erasure or expiry does not change the split of any other row.
 func (f *stagedRows) numbers() func() int {
 	n := 0
 	return func() int {
@@ -57,7 +60,7 @@ func (f *stagedRows) add(row schemas.Row, part engine.Part) error {
 	return err
 }
 
-// find returns the place of the block that holds row n, and the row's index in that block.
+// find returns the Block.Place of the block that holds row n, and the row's index in that block.
 func (f *stagedRows) find(n int) (place uint64, i int) {
 	at, first := slices.BinarySearch(f.starts, n)
 	if !first {
@@ -90,7 +93,7 @@ func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
 	return nil
 }
 
-// without returns an iterator over the rows that are not in the marked set.
+// without returns an iterator over the staged rows that skips the row numbers in the given set.
 func (f *stagedRows) without(marked bitset) rowSource {
 	return func(each func(n int, row schemas.Row) error) error {
 		return f.each(func(n int, row schemas.Row) error {
@@ -102,7 +105,7 @@ func (f *stagedRows) without(marked bitset) rowSource {
 	}
 }
 
-// drop removes the marked rows.
+// drop removes the staged rows whose numbers are in the given set.
 func (f *stagedRows) drop(marked bitset) error {
 	left := stagedRows{tx: f.tx, to: f.to}
 	var rows engine.Rows

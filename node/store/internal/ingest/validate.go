@@ -7,7 +7,8 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// fileValidator returns a Review for validating a file against the table's history.
+// fileValidator returns a validate.Review that compares a new file with a sample of the table's
+// stored rows.
 func (im *Importer) fileValidator() *validate.Review {
 	sn := im.table.Snapshot()
 	defer sn.Close()
@@ -17,8 +18,9 @@ func (im *Importer) fileValidator() *validate.Review {
 	return review
 }
 
-// withoutTotals removes the skipped bad rows from the result if all of them are summary rows, such
-// as a "Total" line. An export for a day without data may still contain such a line.
+// withoutTotals handles a file without valid rows. If every skipped row is a summary row, such as a
+// "Total" line, it returns a result with no skipped rows, so that the file is treated as empty. An
+// export for a day without data may still contain such a line.
 func (src *Source) withoutTotals(skipped validate.Skipped) validate.Skipped {
 	if review := src.CSV.Review; review != nil && review.Totals == skipped.Rows {
 		skipped.Rows, skipped.First = 0, nil
@@ -56,15 +58,21 @@ func (f *fileWriter) validateMerged(done *Imported) (err error) {
 	return err
 }
 
-// batchHistory caches the column history for validating batches, so that adding a single row does
-// not need to read stored rows. It is kept only in memory, and any erasure clears it.
+// batchHistory caches the statistics of stored rows with which new batches are compared during
+// validation. Adding a single row therefore does not need to read stored rows. The cache is kept
+// only in memory, and any erasure clears it.
 type batchHistory struct {
-	mu      sync.Mutex
-	past    map[string]*validate.History
-	recent  map[string][]float64 // replaced as a whole, never modified
-	imports int                  // number of imports when the past field was loaded
-	left    int                  // rows to add before the past field is reloaded
-	stop    func() bool          // cancels the erasure callback
+	mu   sync.Mutex
+	past map[string]*validate.History
+	// recent holds the latest values of each numeric column. The map is replaced as a whole, and
+	// never modified.
+	recent map[string][]float64
+	// imports is the number of imports that the table had when the statistics were loaded.
+	imports int
+	// left is the number of rows that may still be added before the statistics are reloaded.
+	left int
+	// stop unregisters the callback that clears this cache after an erasure.
+	stop func() bool
 }
 
 // batchValidator returns a Review for validating a batch.
@@ -85,7 +93,8 @@ func (im *Importer) batchValidator() *validate.Review {
 	return &validate.Review{Past: m.past, Recent: m.recent}
 }
 
-// invalidate makes the next batch reload the column history.
+// invalidate makes the validation of the next batch reload the cached statistics from the stored
+// rows.
 func (m *batchHistory) invalidate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -10,21 +10,29 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// A file is compared with a sample of the table's newest rows, which is read again for each file.
-// The table therefore stores no summary that could outlive a row, and tables from older versions
-// need no migration.
+// Data validation compares each new file with a sample of the table's newest rows. These constants
+// limit that sample. It is read again for each file, so the table stores no summary that could
+// remain after a row is destroyed. Tables from older versions of choir also need no migration.
 const (
-	historyImports = 32     // about a month of nightly imports
-	historyRows    = 12_000 // enough to observe values that occur once in a thousand rows
-	minHistoryRows = 1000   // older imports are sampled too, until this many rows are reached
-	recentRows     = 8      // a single row is validated together with this many previous rows
+	// historyImports is the number of recent imports to sample. It covers about a month of nightly
+	// imports.
+	historyImports = 32
+	// historyRows is the target sample size. It is large enough to include values that occur once
+	// in a thousand rows.
+	historyRows = 12_000
+	// If the recent imports have fewer than minHistoryRows rows, older imports are sampled too.
+	minHistoryRows = 1000
+	// When rows arrive one at a time, each is validated together with the preceding recentRows
+	// rows.
+	recentRows = 8
 
-	// warningLife is how long a table shows a validation warning. A weekly check will still see it.
+	// warningLife is how long a table shows a validation warning. It is long enough for someone who
+	// checks once a week to see the warning.
 	warningLife = 7 * 24 * time.Hour
 )
 
-// columnHistory returns the history of each column, built from the newest imports, and the number
-// of rows that it read.
+// columnHistory samples the newest imports and returns a summary of each column's values, with
+// which validation compares new rows. It also returns the number of rows that it read.
 func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read int) {
 	schema, all := sn.State().Schema, map[string]*validate.History{}
 	if schema == nil {
@@ -47,7 +55,8 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 			past.StartImport(r.Notes[name])
 		}
 		for _, b := range sample[r.ID] {
-			// A damaged block must not fail an import.
+			// Skip a block that cannot be read, so that damage to old rows does not make a new
+			// import fail.
 			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil {
 				continue
 			}
@@ -74,10 +83,11 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	return all
 }
 
-// sampleBlocks samples blocks from the newest imports and returns them by import ID. The sample is
-// spread over all rows of an import, because a file may be sorted. For batch and feedback imports,
-// which keep growing, only the newest rows are used. The last file that the node owner confirmed is
-// always included.
+// sampleBlocks chooses the blocks with which validation compares new rows, and returns them by
+// import ID. It samples the newest imports. The sample is spread over all rows of an import,
+// because a file may be sorted. Batch and feedback imports keep growing, so only their newest rows
+// are used. If the node owner has confirmed that a sampled import's unusual values are correct, its
+// last block is always included.
 func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 	of := map[string][]*engine.Block{}
 	for _, b := range st.Blocks {
@@ -99,8 +109,8 @@ func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 		}
 		newest = append(newest, r)
 	}
-	// Also limit the number of blocks: blocks of wide rows hold fewer rows but cost as much to
-	// read.
+	// Sample every nth block. The step limits the number of blocks as well as the number of rows,
+	// because a block of wide rows holds fewer rows but takes as long to read.
 	every := max(1, rows/historyRows, blocks/(2*historyImports))
 	sample, n := map[string][]*engine.Block{}, 0
 	for _, r := range newest {
@@ -123,10 +133,11 @@ func isConfirmed(r *engine.ImportRecord) bool {
 	return false
 }
 
-// newestTime returns the latest timestamp in the table's last block, or zero if there is none. The
-// second result (daily) is true if the table also has a timestamp on a different day, within a few
-// weeks of the latest. Only the last block of the table and of each recent import is searched for
-// one.
+// newestTime returns the latest timestamp in the table's last block, or zero if there is none.
+//
+// The second result is true if the table seems to receive daily data, as opposed to monthly data.
+// That is the case if another timestamp lies between one day and about three weeks from the latest
+// one. Only the last block of the table and the last block of each recent import are searched.
 func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 	blocks := sn.State().InOrder()
 	if len(blocks) == 0 {
@@ -138,14 +149,17 @@ func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 		return newest, false
 	}
 	newest = slices.MaxFunc(times, time.Time.Compare)
-	// a day has 23 hours when daylight saving time starts
+	// Count 23 hours as a full day, because the day on which daylight saving time starts is that
+	// short.
 	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour
 	otherDay := func(t time.Time) bool {
 		apart := newest.Sub(t).Abs()
 		return apart >= day && apart < weeks
 	}
 	daily = slices.ContainsFunc(times, otherDay)
-	owner, left := last.ImportID, 25 // one day may arrive as 24 hourly files
+	// Look at up to 25 earlier imports, because the data of a single day may arrive as 24 hourly
+	// files.
+	owner, left := last.ImportID, 25
 	for _, b := range slices.Backward(blocks) {
 		if daily || left == 0 {
 			break
@@ -167,7 +181,9 @@ func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
 	k := slices.IndexFunc(schema.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	var rows engine.Rows
-	if k < 0 || sn.ReadBlock(b, &rows) != nil { // a damaged block must not fail an import
+	// Ignore a block that cannot be read, so that damage to old rows does not make a new import
+	// fail.
+	if k < 0 || sn.ReadBlock(b, &rows) != nil {
 		return nil
 	}
 	at := sn.State().Shape.Columns[schema.Columns[k].Name][0]

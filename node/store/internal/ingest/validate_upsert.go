@@ -19,9 +19,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// changedValues collects, for validation, the numbers that a file adds or replaces in a table with
-// a key. It uses 1-based row numbers in place of line numbers. A nil changedValues collects
-// nothing.
+// changedValues collects the numeric values that a file adds or replaces in a table with a key, so
+// that they can be validated. It identifies each value by its row number, counting from 1, and not
+// by its line in the file. A nil changedValues collects nothing.
 type changedValues []changedColumn
 
 type changedColumn struct {
@@ -52,8 +52,9 @@ func (all changedValues) replace(n int, before, after schemas.Row) {
 	}
 }
 
-// validate returns the warnings about the changed numbers. As for a whole file, pixel columns are
-// checked only if most of them have outliers.
+// validate returns the validation warnings about the added and replaced values. The pixel columns
+// of an image are checked only if most of them have outliers, which is also the rule when a whole
+// file is validated.
 func (all changedValues) validate(review *validate.Review, asIs bool) (found []validate.Warning) {
 	checkPixels := len(review.Held) > 0 || all.mostPixelsAreOutliers(review.Past)
 	for i := range all {
@@ -80,8 +81,9 @@ func (all changedValues) mostPixelsAreOutliers(past map[string]*validate.History
 	return 2*outliers > pixels
 }
 
-// mostlyNew reports whether over half of the rows are new, so that validating the whole file
-// suffices.
+// mostlyNew reports whether over half of the incoming rows are new to the table. In that case
+// validating the file as a whole is enough, and the added and replaced values are not validated
+// separately.
 func (u *upsert) mostlyNew() bool { return 2*u.newRows() > u.byKey.Len() }
 
 // findLines converts the row numbers in the warnings to line numbers of the file.
@@ -101,18 +103,22 @@ func (u *upsert) findLines(all []validate.Warning) error {
 	})
 }
 
-// timeChanges counts the replaced rows whose timestamp changes. If most timestamps change, the key
-// is probably a counter that restarts in each export, and the file would overwrite unrelated rows.
+// timeChanges counts the stored rows whose timestamp changes when a file replaces them. It is used
+// to detect a bad key column. If most timestamps change, the key is probably a counter that
+// restarts in each export, and the file would overwrite unrelated rows.
 type timeChanges struct {
 	column string // name of the time column; empty if there is none
 	at     int    // the column's offset in a row
 	rows   int
 	first  int // number of the first incoming row with a changed timestamp
 
-	swapped int              // rows in which only day and month are swapped
-	dates   bool             // the user has set the order of day and month
-	zone    *time.Location   // the time zone that the user has set; may be nil
-	readIn  []*time.Location // zones that may have been applied to stored local times
+	// swapped is the number of changed timestamps in which only the day and month are exchanged.
+	swapped int
+	dates   bool           // the user has set the order of day and month
+	zone    *time.Location // the time zone that the user has set; may be nil
+	// readIn lists the time zones in which the stored timestamps may have been interpreted when
+	// they were imported.
+	readIn []*time.Location
 }
 
 func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
@@ -124,8 +130,9 @@ func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
 	return m
 }
 
-// explainBy records what is needed to recognise changed timestamps as deliberate corrections: the
-// file's date and time zone options, and the time zones that the table has used so far.
+// explainBy saves the file's date order and time zone options, and the time zones that the table
+// has used so far. With these, observe can recognise a timestamp that changed only because the user
+// corrected one of the options, and does not count it.
 func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
 	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
@@ -138,8 +145,9 @@ func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	}
 }
 
-// sameClock reports whether a stored and an incoming timestamp may have been written as the same
-// local time. The second result reports whether they are equal after swapping day and month.
+// sameClock reports whether a stored and an incoming timestamp may come from the same local date
+// and time, interpreted in different time zones. The second result reports whether they would match
+// if day and month were exchanged.
 func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
 	for _, zone := range m.readIn {
 		a, b := before.In(zone), after.In(cmp.Or(m.zone, zone))
@@ -171,9 +179,10 @@ func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	}
 }
 
-// validateKey returns a warning if the file changes the timestamp of most rows that it replaces. It
-// does not warn if at least as many rows are unchanged, because then the key works and the file
-// only corrects some rows. The warning's Line is a row number.
+// validateKey warns that the key column may not identify rows, if the file changes the timestamp of
+// most rows that it replaces. There is no warning if the file has at least as many unchanged rows
+// as changed timestamps. Those rows show that the key works, and that the file only corrects some
+// rows. The warning's Line is a row number, which findLines later converts to a line number.
 func (u *upsert) validateKey() []validate.Warning {
 	m := &u.timeChanges
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {

@@ -15,9 +15,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// splitWarnings partitions an import's warnings with a predicate. It returns the texts and codes of
-// the warnings that do not match, and the codes of those that do. The numbers argument holds the
-// table's numeric columns.
+// splitWarnings divides an import's validation warnings into those that match the predicate and
+// those that do not. It returns the texts and codes of the warnings that do not match, followed by
+// the codes of the matching warnings. The numbers argument holds the table's numeric columns, which
+// are needed to decode warnings that were stored without codes.
 func splitWarnings(
 	r *engine.ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
@@ -70,8 +71,9 @@ func mergeNotes(old, later validate.Notes) validate.Notes {
 	return all
 }
 
-// confirmStoredWarnings clears stored warnings about a jump in the scale of a column's values, if
-// the given review confirms the same jump.
+// confirmStoredWarnings clears earlier imports' warnings about a sudden change in the scale of a
+// column's values. It clears such a warning if the validation of the new rows (review) confirms the
+// same change.
 func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	for _, r := range tx.Imports() {
 		if len(r.Warnings) == 0 {
@@ -99,21 +101,26 @@ func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	}
 }
 
-// replaceWarnings replaces an import's stored warnings with those of the source's review, if there
-// are any.
+// replaceWarnings stores the validation warnings about the source in import record r, in place of
+// the record's old warnings. If the source has no warnings to store, the old warnings are kept.
 func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
-	const limit = 3 // kept small, because each appended row rewrites the record
+	// Store only a few warnings, because the import's record is rewritten every time a row is
+	// appended to it.
+	const limit = 3
 	var kept []string
 	var codes []reasons.Warning
 	pending := map[string]validate.Pending{}
 	for _, d := range src.CSV.Review.Warned {
-		if d.Kind == validate.Notation || len(kept) == limit { // Notation warnings quote row values
+		// Warnings of kind Notation are never stored, because their text quotes row values.
+		if d.Kind == validate.Notation || len(kept) == limit {
 			continue
 		}
 		d.Hint = ""
 		kept, codes = append(kept, d.Text(src.Name)), append(codes, d.ID())
 		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
-			// The numbers flagged in earlier batches still need correcting.
+			// The new warning replaces a recent one about the same problem in this column. Carry
+			// over its counts, because the values that were flagged in earlier batches still need
+			// correcting.
 			if hasRecentWarnings(r, now) && old.Small == p.Small {
 				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
 			}
@@ -125,7 +132,8 @@ func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
 	}
 }
 
-// confirmWarnings clears the warnings of an import whose file was sent again and confirmed.
+// confirmWarnings clears the validation warnings of an import. It is called when the user imports
+// the same file again with the AsIs option, which confirms that its values are correct.
 func (im *Importer) confirmWarnings(ctx context.Context, id string) error {
 	tx, err := im.table.Edit(ctx)
 	if err != nil {
@@ -158,8 +166,9 @@ func (im *Importer) Warnings() (all []string) {
 	return all
 }
 
-// confirms reports whether a retried batch confirms the stored warnings of its import. It returns
-// false while the import has lost rows, which must be restored first.
+// confirms reports whether a batch that was sent again should clear the validation warnings of its
+// import. The batch must have the AsIs option, which confirms that its values are correct. It
+// returns false if the import has lost rows to damage, because those rows must be restored first.
 func (b *batchWriter) confirms(tx *table.Tx) bool {
 	r := b.findImport(tx)
 	return b.src.CSV.AsIs && r != nil && len(r.Warnings) > 0 && r.Lost == 0
@@ -185,7 +194,9 @@ func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	confirmStoredWarnings(tx, review)
-	if b.corrects { // the cached history still has the uncorrected numbers
+	// The batch corrected flagged values. Force a reload of the cached statistics, which still
+	// include the wrong values.
+	if b.corrects {
 		m.left = 0
 	}
 	if r := b.findImport(tx); r != nil && len(b.After) > 0 {
@@ -233,10 +244,13 @@ func newCorrections(tx *table.Tx) corrections {
 	return k
 }
 
-// observe records that a row in the given block was replaced. If this corrects a number, the
-// correction counts towards the warning of the row's own import. If that import has no matching
-// warning, it counts towards the newest matching warning, because the file that caused that warning
-// may have replaced rows of other imports.
+// observe records that a row in the block with the given Block.Place was replaced. If the
+// replacement corrects a value that validation flagged, observe counts the correction towards
+// clearing one warning.
+//
+// It prefers the warning of the import that holds the row. If that import has no matching warning,
+// it uses the newest matching warning of any import. The flagged value may have come from a later
+// file, which replaced the row but got the warning in its own import.
 func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {
@@ -257,8 +271,9 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	}
 }
 
-// countCorrection counts a corrected number, and clears the column's warning once enough numbers
-// are corrected. It copies the record's maps and slices, because older states share them.
+// countCorrection records that one flagged value in a column was corrected. Once enough values are
+// corrected, it clears the import's warning about that column. It copies the record's maps and
+// slices before changing them, because older snapshots of the table share them.
 func countCorrection(r *engine.ImportRecord, column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]

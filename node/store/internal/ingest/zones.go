@@ -9,12 +9,13 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// A node without a table makes predictions in the release's time zone. Once it has a table, it uses
-// the table's zone. A new table therefore starts with the release's zone, and changes it only if a
-// user sets one explicitly.
+// Predictions derive the hour and day from a timestamp in a particular time zone. A node uses its
+// table's zone for this, or the release's zone if it has no table yet. A new table therefore starts
+// with the release's zone, and gets a different zone only if a user sets one explicitly.
 
-// servedZone finds the first served release that derives hours or days from the named table's
-// timestamps, and returns its time zone. It returns false if there is no such release.
+// servedZone returns the time zone of a release that the node serves for the named table. It uses
+// the first release whose schema derives hours or days from a timestamp. It returns false if there
+// is no such release.
 func (im *Importer) servedZone(name string) (zone string, ok bool) {
 	if im.served == nil {
 		return "", false
@@ -32,9 +33,11 @@ func hasTimeParts(schema *schemas.Schema) bool {
 }
 
 // withDefaultZone returns the schema to store for an empty table. If the given schema has no time
-// zone, it gets the zone that is currently used for prediction requests. The held argument is the
-// table's current schema, or nil for a new table. For a new table, a served release's zone also
-// replaces UTC, because schema inference writes UTC by default.
+// zone, it gets the zone that prediction requests currently use. The held argument is the table's
+// current schema, or nil for a new table.
+//
+// For a new table, UTC is treated like a missing zone and is replaced with the zone of a served
+// release. The reason is that schema inference writes UTC by default.
 func (im *Importer) withDefaultZone(held, given *schemas.Schema) *schemas.Schema {
 	switch named := given.Zone() != ""; {
 	case !hasTimeParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):

@@ -44,16 +44,18 @@ func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
 	return x.values.Put(x.name, list)
 }
 
-// writer merges new entries and existing runs into a single run.
+// writer merges new entries and existing runs (sorted sequences of entries) into a single new run.
 type writer struct {
 	*Index
-	older []*reader // runs being merged that still have entries, newest first
+	// older holds a reader for each existing run that still has entries to merge, newest first.
+	older []*reader
 	run   *run
 	page  []byte
 	last  Key // last key written
 }
 
-// reader reads a run sequentially, removing each page after it is read.
+// reader reads the entries of an existing sorted run in order during a merge. Each page is removed
+// from storage after it has been read.
 type reader struct {
 	*run
 	left []byte // unread entries of the current page
@@ -82,8 +84,9 @@ func (w *writer) add(e Entry) error {
 	return w.write(e)
 }
 
-// copyBelow copies the entries of the older runs whose keys are less than the given key, or all
-// remaining entries if that key is nil.
+// copyBelow copies entries from the existing runs to the new run, in key order. It stops before the
+// first key that is not less than the given key. If the given key is nil, it copies all remaining
+// entries.
 func (w *writer) copyBelow(end *Key) error {
 	for len(w.older) > 0 {
 		at, key := 0, KeyOf(w.older[0].left)

@@ -50,7 +50,7 @@ func (k Key) compare(other Key) int {
 	return cmp.Compare(k.Low, other.Low)
 }
 
-// Entry is the record that the index stores for a key.
+// Entry records which block received the row with a key, and when that key was first seen.
 type Entry struct {
 	Key
 	Place uint64 // identifies the row's block; less than 2^48
@@ -83,12 +83,13 @@ type Index struct {
 	values Values
 	name   string
 	runs   []*run // oldest first
-	// Since is a Unix time; merges drop entries that were first seen before it. If it is 0, all
-	// entries are kept.
+	// Since is a Unix time. When Add merges sorted runs, it drops the existing entries that were
+	// first seen before this time. If Since is 0, all entries are kept.
 	Since int64
 }
 
-// run is a sorted run of entries. It caches the page that was read last.
+// run is a sequence of index entries that is sorted by key and stored in pages. It caches the page
+// that was read last.
 type run struct {
 	number, entries uint64
 	fences          []byte // last key of each page; nil until loaded
@@ -140,8 +141,9 @@ func (x *Index) Find(key Key) (_ Entry, found bool, err error) {
 	return Entry{}, false, nil
 }
 
-// Each calls do for every entry, newest run first. A key whose Place has changed may be visited
-// more than once.
+// Each calls the do callback for every entry, starting with the most recently written sorted run. A
+// key whose Place has changed may be visited more than once, because an older run may still hold
+// its previous entry.
 func (x *Index) Each(do func(Entry) error) (err error) {
 	var page []byte
 	for _, r := range slices.Backward(x.runs) {
@@ -175,7 +177,9 @@ func (x *Index) turnTo(r *run, key Key) (err error) {
 	at := min(search(r.fences, keyBytes, key), r.pages()-1)
 	if r.page == nil || r.at != at {
 		r.at = at
-		r.page, err = x.page(r.page, r, at) // reuse the buffer to avoid megabytes of garbage per batch
+		// Reuse the previous page's buffer. Allocating a new one would create megabytes of garbage
+		// for each batch of rows.
+		r.page, err = x.page(r.page, r, at)
 	}
 	return err
 }

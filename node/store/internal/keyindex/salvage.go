@@ -49,8 +49,10 @@ func Salvage(values Values, name string, names []string, do func(Entry) error) (
 	}
 	var loss Loss
 	for _, r := range slices.Backward(x.runs) {
-		var last uint64 // the highest key so far
-		open := false   // true while the end of the last gap is unknown
+		var last uint64 // Key.High of the last entry read from this run
+		// open is true after an unreadable page, until the next readable page shows where the range
+		// of lost keys ends.
+		open := false
 		for n := range r.pages() {
 			page, err := values.Get(nil, x.pageName(r, n))
 			values.Remove(x.pageName(r, n))
@@ -80,8 +82,9 @@ func Salvage(values Values, name string, names []string, do func(Entry) error) (
 	return loss, nil
 }
 
-// runsAmong reconstructs the list of runs, oldest first, from the names of the stored pages. It
-// assumes that every page is full.
+// runsAmong reconstructs an index's list of sorted runs from the names of its stored pages, for use
+// when the stored list is lost. It returns the oldest run first. The entry counts are estimates,
+// because it assumes that every page is full.
 func runsAmong(name string, names []string) (runs []*run) {
 	entries := map[uint64]uint64{}
 	for _, one := range names {

@@ -26,7 +26,7 @@ type Hash [2]uint64
 // fit in memory.
 type Finder struct {
 	rows, stretches *sorter.Sorter
-	sides           []side // the file, then the imports
+	sides           []side // index 0 is the file; the imports follow in order
 }
 
 // side holds the state of one side of the comparison: the file or an import.
@@ -35,10 +35,14 @@ type side struct {
 	window *window
 }
 
-// Indexes of the words in a sorter.Record. Rows with the same hash are sorted by side.
+// These constants are the positions of the fields in a sorter.Record that describes one row.
+// Records are sorted by the row's hash. Among equal hashes, the file's rows come first, followed by
+// those of each import.
 const (
 	wordHash = 0
-	wordRest = 1 // 32 more bits of the hash, followed by the side's index
+	// The high half of this field holds 32 more bits of the hash. The low half is the row's index
+	// in Finder.sides.
+	wordRest = 1
 	wordRef  = 2
 )
 
@@ -77,8 +81,12 @@ func (f *Finder) Add(of int, h Hash, ref uint64) error {
 type Verdict struct {
 	Equal    int  // number of file rows that pair up with an equal row of the import
 	Overlaps bool // true if chance cannot explain the equal rows
-	Distinct bool // true if neither side contains duplicate rows
-	Majority bool // true if Equal is at least half the rows of the smaller side
+	// Distinct is true if no row occurs twice within the file, and no row occurs twice within the
+	// import.
+	Distinct bool
+	// Majority is true if Equal is at least half the number of rows in the file or in the import,
+	// whichever has fewer.
+	Majority bool
 }
 
 // Judge compares the file with each import, and returns one Verdict per import.
@@ -97,26 +105,31 @@ func (f *Finder) Judge() ([]Verdict, error) {
 		if t.equal == 0 {
 			continue
 		}
-		// fraction of all row pairs with one row on each side
+		// This is the probability that a random pair of rows has one row from the file and one from
+		// the import.
 		share := 2 * n * m / ((n + m) * (n + m - 1))
 		v := Verdict{Equal: int(t.equal), Distinct: t.repeated+rows[0].repeated == 0,
 			Majority: t.equal >= min(n, m)/2}
 		luck, long := chance(t.across, t.within+rows[0].within, share), stretches[i+1]
 		v.Overlaps = luck < 1e-6 ||
-			// small inputs need less evidence
+			// If neither the file nor the import repeats any of its own rows, accept weaker
+			// evidence, so that an overlap is also detected in small inputs.
 			v.Distinct && (luck < .01 || t.equal >= max(2, min(n, m)/2)) ||
-			t.equal == n && n == m && t.values >= 8 || // same rows, reordered
+			// The file and the import have exactly the same rows, possibly in a different order.
+			t.equal == n && n == m && t.values >= 8 ||
 			long.across*(1-share) > 8*(long.within+stretches[0].within)*share
 		verdicts[i] = v
 	}
 	return verdicts, nil
 }
 
-// chance returns an upper bound on the probability that chance explains the duplicates. Of the
-// observed pairs of equal rows, across is the number with one row on each side, and within is the
-// number with both rows on one side. The share argument is the probability that a random pair is of
-// the first kind. The result bounds the probability of at least that many such pairs, using the
-// Chernoff bound for the binomial distribution.
+// chance returns an upper bound on the probability that a file and an import have so many equal
+// rows by coincidence. It uses the Chernoff bound for the binomial distribution. The arguments are:
+//
+//   - across: the number of pairs of equal rows with one row in the file and one in the import.
+//   - within: the number of pairs of equal rows with both rows in the file, or both in the import.
+//   - share: the probability that a random pair of rows has one row in the file and one in the
+//     import.
 func chance(across, within, share float64) float64 {
 	all := across + within
 	if across <= share*all {
@@ -129,23 +142,36 @@ func chance(across, within, share float64) float64 {
 	return math.Exp(-surprise)
 }
 
-// tally counts distinct values by how often they occur in the file and in one import.
+// tally holds the counts for comparing the file with one import. A "value" here is a distinct hash,
+// either of a row or of a window of consecutive rows. The file has a tally too, in which only the
+// fields within and repeated are used.
 type tally struct {
-	across float64 // values that occur exactly once on each side
-	// within counts the values that occur twice on this side and not on the other. The file's tally
-	// counts all values that occur twice in the file. Each import's tally therefore subtracts those
-	// that also occur in that import.
-	within   float64
-	repeated float64 // values that occur more than once on this side
-	values   float64 // values that occur on both sides
-	equal    float64 // sum over values of the smaller of the two counts
+	// across counts the values that occur exactly once in the file and exactly once in the import.
+	across float64
+	// within is used to count the values that occur twice in the file and never in the import, or
+	// the other way round. That count is the sum of this field in the file's tally and in the
+	// import's tally.
+	//
+	// The file's tally is shared by all imports, so it counts every value that occurs twice in the
+	// file. Each import's tally compensates by subtracting those of the values that also occur in
+	// that import.
+	within float64
+	// repeated counts the values that occur more than once within the file or import that this
+	// tally belongs to.
+	repeated float64
+	values   float64 // values that occur in both the file and the import
+	// equal is the number of one-to-one matches between the file and the import. Each value
+	// contributes its count in the file or in the import, whichever is smaller.
+	equal float64
 }
 
-// count returns a tally for each side.
+// count returns a tally for the file, followed by a tally for each import.
 func (f *Finder) count(records *sorter.Sorter) ([]tally, error) {
 	tallies := make([]tally, len(f.sides))
 	var last sorter.Record
-	var n, inFile float64 // occurrences of the current value on this side, and in the file
+	// n counts the current hash in the file or import whose records are being read. inFile is the
+	// count of the same hash in the file.
+	var n, inFile float64
 	end := func() {
 		side := uint32(last[wordRest])
 		t := &tallies[side]

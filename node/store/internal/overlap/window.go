@@ -4,9 +4,9 @@ import "math/bits"
 
 const (
 	stretch = 64 // window length in rows
-	// A window is informative if at least this many of its rows differ from the preceding row.
-	// There are about 2^57 ways to place such rows in a window, so equal windows are unlikely to be
-	// a coincidence.
+	// A window (a sequence of consecutive rows) is informative if at least this many of its rows
+	// differ from the row before them. There are about 2^57 ways to arrange that many changes in a
+	// window, so two informative windows are unlikely to be equal by coincidence.
 	varied = 24
 	base   = 0x9e3779b97f4a7c15
 )
@@ -21,8 +21,9 @@ type window struct {
 }
 
 // add advances the window by one row and returns the window's hash. The second result is true if
-// the window should be compared, which holds for a quarter of the informative windows (see varied).
-// That quarter is selected by hash, so every file selects the same windows.
+// this window should be compared with the windows of other files. Only a quarter of the windows
+// with enough variation (see varied) are compared. They are selected by their hash, so every file
+// selects the same windows.
 func (w *window) add(row uint64) (hash uint64, telling bool) {
 	if w.n == 0 {
 		w.leaving = 1

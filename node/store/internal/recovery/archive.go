@@ -17,14 +17,15 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// The plaintext of a multi-table backup is tablesMagic followed by these frames:
+// Before encryption, a backup of several tables consists of tablesMagic followed by these frames
+// (typed records):
 //
-//   - one frameTable with the name of each table;
-//   - named sections that apply to the whole node, which a restore rejects if it does not know
-//     them;
-//   - frameEnd;
-//   - for each table, the plaintext of its own backup, split into pieces and ended by an empty
-//     piece.
+//   - One frameTable per table, with the table's name.
+//   - Named sections that apply to the whole node. A restore rejects a backup that has an unknown
+//     section.
+//   - One frameEnd.
+//   - For each table, its unencrypted single-table backup, split into framePiece frames. An empty
+//     framePiece ends the table.
 //
 // A backup of a single table uses the format of Store.Backup instead.
 const (
@@ -33,7 +34,8 @@ const (
 	frameSection = 'N' // the section's name and data
 	framePiece   = 'P'
 
-	sectionLatest = "latest" // names the table whose schema was set last
+	// This section holds the name of the table whose schema was set most recently.
+	sectionLatest = "latest"
 )
 
 // WriteArchive writes the backups of several tables as one age-encrypted file. The latest argument
@@ -167,8 +169,8 @@ func (b *Archive) readHead() error {
 	}
 }
 
-// Each calls the read callback with the plaintext of each wanted table. It consumes the whole
-// backup.
+// Each calls the read callback with the decrypted backup of each table that is named in the wanted
+// list. It reads the archive to the end, and discards the other tables.
 func (b *Archive) Each(wanted []string, read func(name string, plain io.Reader) error) error {
 	if b.single != nil {
 		return read(b.Names[0], b.single)
@@ -190,8 +192,10 @@ func (b *Archive) Each(wanted []string, read func(name string, plain io.Reader) 
 
 // pieceReader reads a table's backup from framePiece frames.
 type pieceReader struct {
-	in         *bufio.Reader
-	last, done bool // last: this is the last table; done: its empty piece was read
+	in *bufio.Reader
+	// last is true if this is the last table in the archive. done is true once the empty frame that
+	// ends the table has been read.
+	last, done bool
 	piece, buf []byte
 	err        error
 }

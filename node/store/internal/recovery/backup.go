@@ -14,18 +14,19 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A backup is one age-encrypted file. Its plaintext is backupMagic followed by a table stream,
-// which is a sequence of frames. A frame consists of a letter, the length of its body as a uvarint,
-// and the body. The frames hold, in order: the schema; the named values; the record and blocks of
-// each import; and the total number of rows.
+// A backup is one file that is encrypted in the age format. Its plaintext is backupMagic followed
+// by a table stream, which is a sequence of frames. A frame consists of a letter, the length of its
+// body as a uvarint, and the body. The frames hold, in order: the schema; the table's named values
+// (metadata such as the key index); the record and blocks of each import; and the total number of
+// rows.
 //
-// Future versions can extend the format by adding values, which this version restores without
-// interpreting them. A backup contains none of the store's encryption keys; a restored store gets
-// new keys.
+// Future versions of choir can extend the format by adding named values, which this version
+// restores without interpreting them. A backup contains none of the store's encryption keys; a
+// restored store gets new keys.
 const (
 	backupMagic = "choir backup 2\n"
 	frameSchema = 'S'
-	frameValue  = 'V' // the value's name and data
+	frameValue  = 'V' // a named metadata value: its name, then its data
 	frameImport = 'I'
 	frameBlock  = 'B' // Block.Place, which rows are hidden, and the encoded rows
 	frameEnd    = 'E'
@@ -36,7 +37,7 @@ const (
 type Backup struct {
 	table  *table.Table
 	sn     *engine.Snapshot
-	ledger Ledger // may be nil
+	ledger Ledger // the node's privacy ledger; may be nil
 }
 
 // NewBackup takes a snapshot of a table. ledger may be nil. The caller must close the result.
@@ -100,8 +101,8 @@ func (b *Backup) writePlain(
 	})
 }
 
-// writeTable writes the table stream. After each block, it calls progress with the number of rows
-// in that block.
+// writeTable writes the table's schema, metadata and rows as a sequence of frames. After each
+// block, it calls progress with the number of rows in that block.
 func (b *Backup) writeTable(ctx context.Context, w io.Writer, progress func(rows int64)) error {
 	if b.sn.State().Schema == nil {
 		return fmt.Errorf("%w, and has no rows", engine.ErrNoSchema)
@@ -130,8 +131,9 @@ func (b *Backup) writeValues(out *frameWriter) error {
 	if err := policy.LostTombstones(); err != nil {
 		return err
 	}
-	// These tombstones are consistent with the rows: an erasure that finished after the snapshot
-	// was taken would have invalidated the snapshot.
+	// The tombstones are read now, although the rows come from an earlier snapshot. The two are
+	// still consistent: if an erasure had finished since the snapshot was taken, the snapshot would
+	// be invalid and the backup would fail.
 	if stones := policy.Tombstones(); len(stones) > 0 {
 		out.writeValue(table.TombstonesValue, stones.Encode())
 	}
@@ -236,6 +238,6 @@ type Ledger interface {
 	Inherit(exported []byte) error
 }
 
-// ledgerValue is the name of the value that holds the ledger in each table stream. This value
-// exists only in backups.
+// ledgerValue is the name under which each table's backup stores the node's privacy ledger. A value
+// with this name exists only in backups, and never in a table.
 const ledgerValue = "node/ledger"

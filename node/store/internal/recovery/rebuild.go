@@ -11,16 +11,17 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rebuild repairs a table whose file has damaged pages or damaged directory entries. It salvages
-// the readable data into a new file and runs RepairTable on that file. It then passes the new
-// file's path to the install callback, which must replace the old file with it. The live argument
-// is the open table, or nil if the table could not be opened.
+// Rebuild repairs a table whose file has damaged pages, or damage in its index of blocks and
+// imports. It salvages the readable data into a new file and runs RepairTable on that file. It then
+// passes the new file's path to the install callback, which must replace the old file with the new
+// one. The live argument is the open table, or nil if the table could not be opened.
 func Rebuild(
 	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table,
 	r *Repair, dryRun bool, install func(path string) error,
 ) (err error) {
 	salvage := engine.Salvage
-	if live != nil { // wait for any transaction that started before the damage was found
+	// Take the edit lock, to wait for any transaction that started before the damage was found.
+	if live != nil {
 		tx, err := live.Edit(ctx)
 		if err != nil {
 			return err
@@ -50,7 +51,8 @@ func Rebuild(
 	return install(next.Path())
 }
 
-// noteSalvage adds the findings of a salvage to the report.
+// noteSalvage adds to the repair report what was lost or recreated while the table's readable data
+// was copied to a new file.
 func (r *Repair) noteSalvage(s *engine.Salvaged) {
 	r.Table = cmp.Or(s.Table, r.Table)
 	for _, id := range s.Recreated {
@@ -70,8 +72,8 @@ func (r *Repair) noteSalvage(s *engine.Salvaged) {
 	}
 }
 
-// adoptSalvaged checks the schema of a salvaged table, and resets its key index if row keys may
-// have been lost.
+// adoptSalvaged checks the schema of a table that was recovered from a damaged file. If row keys
+// may have been lost, it also marks the key index for rebuilding and adds a warning to the report.
 func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *Repair) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {

@@ -45,8 +45,9 @@ func (r *Repair) noteLost(of *engine.ImportRecord, rows int) {
 	r.Lost[i].Rows += rows
 }
 
-// RepairTable drops the damaged blocks and repairs the damaged values of a table whose file
-// structure is intact. It records the result in r. If dryRun is true, it commits nothing.
+// RepairTable repairs a table whose file structure is intact. It drops the damaged blocks of rows,
+// and repairs damaged metadata such as the key index. It records the result in r. If dryRun is
+// true, it commits nothing.
 func RepairTable(ctx context.Context, t *table.Table, r *Repair, dryRun bool) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -73,7 +74,9 @@ func RepairTable(ctx context.Context, t *table.Table, r *Repair, dryRun bool) er
 		tx.MarkRepair()
 		err = tx.Commit()
 	} else {
-		err = tx.EndJournal() // the journal's pages may be damaged
+		// There is nothing to repair, but checkpoint and remove the journal anyway, because its
+		// pages may be damaged.
+		err = tx.EndJournal()
 	}
 	tx.Abort()
 	if err != nil {
@@ -88,8 +91,9 @@ func damagedBlocks(ctx context.Context, t *table.Table) ([]*engine.Block, error)
 	return sn.DamagedBlocks(ctx)
 }
 
-// repairValues corrects single-bit errors in damaged values, and removes the values that cannot be
-// corrected. It then rebuilds damaged indexes from the rows and the remaining index pages.
+// repairValues repairs the table's named values, which hold its metadata. It corrects single-bit
+// errors, and removes the values that cannot be corrected. It then rebuilds damaged indexes from
+// the rows and the remaining index pages.
 func repairValues(ctx context.Context, t *table.Table, tx *table.Tx, r *Repair) error {
 	for _, name := range tx.Base().ValueNames("") {
 		_, err := tx.Value(name)

@@ -18,8 +18,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Version 1 backups have one frame per row instead of one per block, and no values. Each feedback
-// row is followed by a frame with the digest of its prediction id.
+// These constants are needed to read version 1 backups. Such a backup has one frame per row instead
+// of one per block, and no named metadata values. Each feedback row is followed by a frame with the
+// digest of its prediction id.
 const (
 	oldBackupMagic   = "choir backup 1\n"
 	frameRow         = 'R'
@@ -71,8 +72,8 @@ func BeginRestore(t *table.Table) (*Restore, error) {
 // Abort ends the restore. Unless it was committed, nothing is restored.
 func (r *Restore) Abort() { r.tx.Abort() }
 
-// Read reads the plaintext of the named table, as provided by Archive.Each, and then acquires the
-// edit lock.
+// Read reads the decrypted backup of the named table, as provided by Archive.Each, into the
+// transaction. It then acquires the table's edit lock.
 func (r *Restore) Read(name string, plain io.Reader) error {
 	if err := r.read(plain); err != nil {
 		return err
@@ -83,8 +84,9 @@ func (r *Restore) Read(name string, plain io.Reader) error {
 	return nil
 }
 
-// PassLedger passes the backup's ledger to the node's ledger. It does nothing if the node's ledger
-// is nil. Call it before the restored rows become available for use.
+// PassLedger passes the privacy ledger from the backup to the node's own ledger, which then
+// accounts for the budget already spent on the restored rows. It does nothing if the argument is
+// nil. Call it before the restored rows become available for use.
 func (r *Restore) PassLedger(to Ledger) error {
 	if to == nil {
 		return nil
@@ -92,8 +94,9 @@ func (r *Restore) PassLedger(to Ledger) error {
 	return to.Inherit(r.ledger)
 }
 
-// Commit commits the restored data. The argument is the empty table that is being replaced, or nil.
-// Row keys that this table has seen keep the day on which they were first seen.
+// Commit commits the restored data. The argument is the empty table that the restore replaces, or
+// nil. That table's key index may still list the keys of deleted rows. Their first-seen days are
+// merged into the restored index; see Tx.KeepFirstSeen in package table.
 func (r *Restore) Commit(emptied *table.Table) error {
 	if err := r.tx.KeepFirstSeen(emptied); err != nil {
 		return err
@@ -153,24 +156,29 @@ func (r *Restore) Lock() error {
 	return nil
 }
 
-// streamReader reads the table stream of a backup.
+// streamReader reads the frames of one table's backup, and adds their contents to the restore
+// transaction.
 type streamReader struct {
 	*Restore
 	old bool // true for a version 1 backup
-	// lenient is the backup's schema with no column required, because a row may predate a column.
+	// lenient is a copy of the backup's schema in which every column is optional. Restored rows are
+	// checked against it, because a row may have been stored before a required column was added.
 	lenient      *schemas.Schema
 	imports      []*engine.ImportRecord // imports read so far
 	to           *engine.Appender       // appender of the current import
-	want         int                    // row count in the current import's record
+	want         int                    // number of rows that the current import should have
 	got          int                    // rows of the current import read so far
 	last         uint64                 // Block.Place of the current import's last block
 	feedbackRows int                    // rows of the current import that have a feedback key
 	rows         uint64                 // rows read so far, over all imports
 	batch        engine.Rows
-	row          schemas.Row // a version 1 feedback row, held until the next frame gives its key
+	// row holds a feedback row of a version 1 backup until the next frame supplies the row's
+	// feedback key.
+	row schemas.Row
 }
 
-// readTable reads one table stream, and stops right after its last frame.
+// readTable reads the frames of one table's backup, and stops right after the last frame. The old
+// argument is true for a version 1 backup.
 func (r *Restore) readTable(in *bufio.Reader, old bool) error {
 	re := &streamReader{Restore: r, old: old}
 	var body []byte
@@ -340,7 +348,8 @@ func (re *streamReader) checkImport() error {
 	return nil
 }
 
-// checkEnd checks that the stream is complete.
+// checkEnd handles the last frame of a table's backup. It returns an error if the schema or any
+// rows are missing.
 func (re *streamReader) checkEnd(body []byte) error {
 	if n, k := binary.Uvarint(body); k != len(body) || n != re.rows {
 		return fmt.Errorf("the backup should have %d rows, but has %d", n, re.rows)

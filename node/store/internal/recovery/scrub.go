@@ -41,8 +41,9 @@ func Scrub(ctx context.Context, t *table.Table) error {
 	return ctx.Err()
 }
 
-// scrubDirectory checks the named values, and the key file and directory entries that the next Open
-// needs.
+// scrubDirectory checks the table's metadata for damage. It reads every named value. It also
+// verifies the data that is needed to open the table again: the key file and the index of blocks
+// and imports.
 func scrubDirectory(t *table.Table, pace *slowReader) error {
 	for _, name := range t.State().ValueNames("") {
 		b, err := t.Value(name)

@@ -11,9 +11,13 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// An erasure has three steps. First, ordering stores a durable tombstone, which blocks all new rows
-// of the row owner. Second, hiding takes the stored rows out of use. Third, destroying removes
-// those rows and their encryption keys, and then relaxes the tombstone to block only older rows.
+// The erasure of a row owner (a customer) has three steps:
+//
+//   - OrderErasure stores a durable tombstone, which blocks all new rows of the owner.
+//   - hideOrdered takes the owner's stored rows out of use.
+//   - destroyOrdered removes those rows and their encryption keys. It then relaxes the tombstone,
+//     so that rows from after the erasure are accepted.
+//
 // The last two steps are idempotent, and OpenTables repeats them while an erasure is unfinished.
 
 // OrderErasure starts an erasure by storing the tombstone for a row owner. The argument must be a
@@ -30,7 +34,8 @@ func (n Node) TombstoneOf(o *Owned) *Tombstone { return n.tombstoneOf(o.who) }
 
 // FinishErasures hides and destroys the rows of unfinished erasures.
 func (n Node) FinishErasures(ctx context.Context, orders forget.Tombstones) error {
-	// Ignore an error from hiding: destroying either succeeds anyway or reports the cause.
+	// Hide the rows first, then destroy them. An error from hiding is not reported, because
+	// destroying the rows either succeeds anyway or reports the cause itself.
 	hidden := n.hideOrdered(ctx, orders) == nil
 	if err := n.destroyOrdered(ctx, orders, hidden); err != nil {
 		return fmt.Errorf("the erasure is recorded but not finished; the node retries at startup and "+
@@ -46,10 +51,12 @@ func (n Node) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
 		})
 }
 
-// destroyOrdered destroys the rows of the given erasures. It rotates the encryption keys even of
-// tables that have no such rows, because an upsert may have replaced earlier rows of the erased
-// customers. The hidden argument is true if all affected rows are already hidden, so that other
-// rows need not be tested.
+// destroyOrdered destroys the rows of the given erasures, and marks the erasures as finished. It
+// rotates a table's encryption keys even if it finds no such rows there. The table may once have
+// held rows of the erased customers that an upsert has since replaced.
+//
+// The hidden argument is true if all affected rows are already hidden. Only hidden rows are then
+// examined.
 func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := n.withOrdered(ctx, orders, func(pass *table.RowPass, ordered table.Predicate) error {
 		_, err := pass.DestroyRows(func(row schemas.Row, m *engine.Meta) bool {
@@ -92,9 +99,9 @@ func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error
 // ErrNotErased means that an id has no tombstone.
 var ErrNotErased = errors.New("this id was not erased on this node")
 
-// Lift relaxes the tombstone of an erased row owner so that new rows without a timestamp are
-// accepted. If the earlier argument is true, all rows are accepted, including those from before the
-// erasure.
+// Lift relaxes the tombstone of an erased row owner, so that the owner's new rows are accepted even
+// if they have no timestamp. If the "earlier" argument is true, all of the owner's rows are
+// accepted, including those from before the erasure.
 func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	who, err := forget.Named(id)
 	if err != nil {

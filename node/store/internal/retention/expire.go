@@ -17,9 +17,13 @@ import (
 
 // Sweep holds the options of Expire. With the zero value, Expire only hides and unhides rows.
 type Sweep struct {
-	Ran     time.Duration // how long the node has run since the last sweep
-	Destroy bool          // destroy the rows whose expiry is confirmed
-	Confirm bool          // destroy all expired rows: the node owner confirms clock and retention
+	Ran time.Duration // how long the node has run since the last call to Expire
+	// Destroy allows expired rows to be destroyed if they have also expired by the latest time that
+	// the node trusts (see forget.Clock).
+	Destroy bool
+	// Confirm is true if the node owner has confirmed that the clock and the retention periods are
+	// correct. All expired rows are then destroyed immediately.
+	Confirm bool
 }
 
 // Expiry is the result of Expire for one table with a retention period.
@@ -37,9 +41,10 @@ type Expiry struct {
 	oldest   int64  // time of the table's oldest row
 }
 
-// Expire hides, unhides and destroys rows according to their age. It continues with the other
-// tables after an error. The last argument is the result of the previous call; calls must not
-// overlap. The exists callback reports whether the node has a table with the given name.
+// Expire hides, unhides and destroys rows according to their age. If one table fails, it continues
+// with the other tables. Calls must not overlap. The argument named "last" is the result of the
+// previous call, which lets Expire skip unchanged tables. The exists callback reports whether the
+// node has a table with the given name.
 func (n Node) Expire(
 	ctx context.Context, how Sweep, last []Expiry, exists func(name string) bool,
 ) ([]Expiry, error) {
@@ -68,9 +73,10 @@ func (n Node) Expire(
 	return all, errors.Join(failed, n.Policy.SaveExpiry(state))
 }
 
-// unknownKeepTable looks for a misspelt table name in Keep.Tables that may have been meant to give
-// this table a longer retention period. It returns such a name, which matches no table, or "" if
-// there is none.
+// unknownKeepTable guards against a misspelt table name in the retention settings. A table that is
+// not listed in Keep.Tables gets the default retention period. If Keep.Tables gives a longer period
+// to a name that matches no table, that setting may have been meant for this table.
+// unknownKeepTable returns such a name, or "" if there is none.
 func unknownKeepTable(k *table.Keep, of string, exists func(string) bool) string {
 	if _, own := k.Tables[of]; own {
 		return ""
@@ -91,8 +97,12 @@ type tableSweep struct {
 	hold         forget.Hold
 	unknownTable string
 
-	due       int  // rows that have expired according to the confirmed time
-	misHidden bool // some row must be hidden or unhidden
+	// due is the number of rows that have expired even by the latest time that the node trusts (see
+	// forget.Clock). Only these rows may be destroyed.
+	due int
+	// misHidden is true if an expired row is not hidden yet, or if a row is hidden as expired but
+	// is no longer expired.
+	misHidden bool
 }
 
 func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
@@ -139,7 +149,8 @@ func (e *tableSweep) older(pass *table.RowPass, cutoff int64) table.Predicate {
 	return func(row schemas.Row, m *engine.Meta) bool { return born(row, m) < cutoff }
 }
 
-// count scans the table and counts the live, expired and destroyable rows.
+// count scans the table. It counts the rows that have not expired, the expired rows, and the
+// expired rows that may already be destroyed.
 func (e *tableSweep) count(pass *table.RowPass) error {
 	hide, destroy := e.Cutoffs(e.Table)
 	if hide == forget.Never && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
@@ -162,8 +173,9 @@ func (e *tableSweep) count(pass *table.RowPass) error {
 	})
 }
 
-// release updates the table's forget.Hold, which delays suspiciously large deletions. It returns
-// the time before which rows are to be destroyed now.
+// release decides which expired rows to destroy now. It returns the time before which rows are
+// destroyed, or forget.Never to destroy none. A deletion that looks like a mistake is delayed, for
+// example if it would remove most of the table. release records that delay in e.hold.
 func (e *tableSweep) release(cutoff int64) int64 {
 	if e.due == 0 || e.how.Confirm {
 		e.hold = (forget.Hold{})
@@ -208,15 +220,17 @@ func (e *tableSweep) why() string {
 		"choir data expire --yes"
 }
 
-// RecoverClock resets the confirmed time (see forget.Clock) to the time of the oldest import, if
-// the stored value was lost. Starting from scratch would trust the machine's clock even if it had
-// just jumped.
+// RecoverClock handles the loss of the stored confirmed time, which is the latest time that the
+// node trusts for destroying expired rows (see forget.Clock). It resets the confirmed time to the
+// time of the oldest import. Otherwise the node would start again from the machine's clock, and
+// would trust that clock even if it had just jumped.
 func (n Node) RecoverClock() {
 	if !n.Policy.ClockLost() {
 		return
 	}
 	var oldest forget.Clock
-	tables, _ := n.open() // skip tables that failed to open; no rows can be destroyed in them now
+	// Skip the tables that failed to open. Expiry cannot destroy their rows while they are closed.
+	tables, _ := n.open()
 	for _, t := range tables {
 		for _, i := range t.List() {
 			at := forget.Clock{}.Confirm(i.Time.Unix())

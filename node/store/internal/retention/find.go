@@ -34,13 +34,13 @@ type Owned struct {
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
 	// Releases lists, oldest first, the releases that this node helped to train after it received
-	// the rows. Package node fills in this field. If it cannot, it sets ReleasesUnknown to the
-	// reason.
+	// the owner's rows. Package node fills in this field. If the releases cannot be determined,
+	// ReleasesUnknown holds the reason.
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
-	// DoubtfulReleases lists further releases that may have been trained on the rows. They may be
-	// copies of other models, which cannot be checked because those models' weights are not
-	// recorded in the audit log.
+	// DoubtfulReleases lists further releases that may have been trained on the owner's rows,
+	// because they may be copies of other models. This cannot be checked, because the audit log
+	// does not record the weights of those other models.
 	DoubtfulReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
 	// Jobs lists the jobs whose intermediate (per-round) models were trained on the rows and are
 	// still stored by the coordinators.
@@ -67,8 +67,8 @@ type OwnedRows struct {
 	// Encoded lists the columns for which the table also caches embedding vectors. The vectors are
 	// destroyed with their rows.
 	Encoded []string `json:"encoded,omitempty"`
-	// Since is when the table first received one of these rows for training or validation. It is
-	// zero if all the rows are in the test split.
+	// Since is when the table first received a training or validation row of this owner. It is zero
+	// if all of the owner's rows are in the test split.
 	Since time.Time `json:"since,omitzero"`
 	// Ownerless is the number of rows in the table whose owner column is empty, such as rows stored
 	// before that column was added.
@@ -79,7 +79,9 @@ type OwnedRows struct {
 
 // OwnedRow is one row of an owner, with its values in readable form.
 type OwnedRow struct {
-	From    string      `json:"from"`           // file name, FeedbackID, or prediction id
+	// From is the row's origin: the name of the imported file, FeedbackID for a feedback row, or
+	// the id of a stored prediction.
+	From    string      `json:"from"`
 	Part    engine.Part `json:"part,omitempty"` // the row's split; empty for a prediction
 	Arrived time.Time   `json:"arrived"`
 	// Hidden is true if the row is stored but no longer used, for example while it awaits
@@ -121,8 +123,9 @@ func (o *Owned) Err() (err error) {
 	return err
 }
 
-// Gaps returns the reasons why the search may have missed rows, using the names in audit.Gaps. The
-// result is the same for every owner.
+// Gaps returns the reasons why the search may have missed rows, such as a table without an owner
+// column. Each reason is one of the names in audit.Gaps. The result does not depend on which owner
+// was searched for.
 func (o *Owned) Gaps() []string {
 	ownerless := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool { return r.Ownerless > 0 })
 	found := map[string]bool{
@@ -143,9 +146,10 @@ func collidingOwners(schema *schemas.Schema) []schemas.Column {
 		func(c schemas.Column) bool { return !forget.Collides(&c) })
 }
 
-// CheckOwners returns an error if a schema has an owner column in which different owners may share
-// a hashed value. Such a column is allowed if the table's current schema (held), which may be nil,
-// already has it.
+// CheckOwners returns an error if a schema has an owner column that is hashed to so few values that
+// different customers may share a value. An erasure could not distinguish those customers. Such a
+// column is allowed only if the table's current schema (held) already has it. The held argument may
+// be nil.
 func CheckOwners(schema, held *schemas.Schema) error {
 	var had []schemas.Column
 	if held != nil {
@@ -250,10 +254,13 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 	return d
 }
 
-// InPredictions returns a function to call for each row of a model's stored predictions. If the row
-// belongs to the owner, the function adds it to o.Predictions. The function reports whether the row
-// may reveal anything about the owner. If history columns group rows by a column other than the
-// owner column, any row may do so.
+// InPredictions returns a function that searches a model's stored predictions for the owner's data.
+// Call that function for each stored input row. If the row belongs to the owner, the function adds
+// it to o.Predictions.
+//
+// The function returns true if the row may reveal anything about the owner. This can also apply to
+// the rows of other owners: if history columns (sequences of ids from earlier rows) are grouped by
+// a column other than the owner column, any row may contain this owner's values.
 func (o *Owned) InPredictions(
 	model string, schema *schemas.Schema,
 ) func(id func() string, at time.Time, row schemas.Row) bool {
@@ -271,7 +278,9 @@ func (o *Owned) InPredictions(
 		}
 		found := &o.Predictions[i]
 		found.Count++
-		if o.Nobody { // only count the rows, as there may be very many
+		// A search for rows without an owner only counts them and does not list them, because there
+		// may be very many.
+		if o.Nobody {
 			return true
 		}
 		values := found.describe(schema).Values(row)

@@ -29,7 +29,8 @@ type NamedTable struct {
 	Err   error        // the error from opening the table
 }
 
-// open returns the tables that are open, and an error that lists the rest.
+// open returns the tables that were opened successfully, and an error that names each table that
+// could not be opened.
 func (n Node) open() (open []*table.Table, err error) {
 	for _, t := range n.Tables {
 		if t.Table == nil {
@@ -47,7 +48,9 @@ func (n Node) Suspend(ctx context.Context, ids []string, keep bool) (failed erro
 	if err := n.Policy.Suspend(ids, keep); err != nil {
 		return err
 	}
-	tables, _ := n.open() // nothing uses a table that could not be opened
+	// Skip the tables that could not be opened. Their rows need no hiding, because nothing can use
+	// them.
+	tables, _ := n.open()
 	for _, t := range tables {
 		if err := t.ApplySuspensions(ctx); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("table %s: %w", t.Schema().Name, err))

@@ -29,7 +29,7 @@ func compare(a, b *Record) int {
 
 const (
 	runRecords  = 1 << 16 // records sorted in memory at a time (2.5 MiB)
-	pageRecords = 256     // records read from a run at a time
+	pageRecords = 256     // records per page; sorted runs are read from disk one page at a time
 	recordBytes = 8 * len(Record{})
 	pageBytes   = pageRecords*recordBytes + 16 // including the GCM authentication tag
 )
@@ -37,12 +37,14 @@ const (
 // Sorter collects records and returns them in sorted order. It uses 2.5 MiB of memory, plus 20 KiB
 // per 65,536 records while they are being read. It is not safe for concurrent use.
 type Sorter struct {
-	dir    string
-	run    int      // records in each run on disk, a multiple of pageRecords
+	dir string
+	// run is the number of records that are sorted and written to disk at a time. It is a multiple
+	// of pageRecords.
+	run    int
 	held   []Record // records not yet spilled to disk
-	sorted bool     // true if held is sorted
+	sorted bool     // true if the records in memory are sorted
 	runs   int
-	file   *os.File // nil until the first run is spilled
+	file   *os.File // temporary file; nil until records are first written to disk
 	cipher cipher.AEAD
 }
 
@@ -134,7 +136,8 @@ func (s *Sorter) Each(do func(*Record) error) error {
 	return err
 }
 
-// merging is a min-heap of the runs that still have records.
+// merging merges the sorted runs of records. Its runs field is a min-heap of the runs that still
+// have records, ordered by each run's next record.
 type merging struct {
 	*Sorter
 	runs []*run

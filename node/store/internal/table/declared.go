@@ -10,20 +10,25 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// declaredName is the name under which a table stores its Declared record. A schema with Grow set
-// is extended automatically, and so contains values that no user has reviewed. The table therefore
-// also records the schemas that users have set. The record is kept if Grow is turned off.
+// declaredName is the name under which a table stores its Declared record. If a schema sets Grow,
+// imports extend it automatically, so it contains values that no user has reviewed. The Declared
+// record separately keeps the schemas that users have set explicitly. The record is kept if Grow is
+// turned off later.
 
 const declaredName = "declared schema"
 
-// Declared records the schemas that users have set on a table, without values added by growth.
+// Declared records the schemas that users have set on a table. It excludes the categories, ids and
+// ranges that imported rows added automatically.
 type Declared struct {
-	Schema  *schemas.Schema `json:"schema"`  // the union of those schemas
-	Digests []string        `json:"digests"` // digest of each schema, in the form that a job uses
+	Schema *schemas.Schema `json:"schema"` // the union of all schemas that users have set
+	// Digests holds the digest of each schema that a user has set. Keys and text encoder digests
+	// are removed first, so that it can be compared with the digest of a job's schema.
+	Digests []string `json:"digests"`
 }
 
-// Declared returns the table's record of user-set schemas. It returns nil if the table has never
-// had Grow or the record is damaged; setting a schema then starts a new record.
+// Declared returns the record of the schemas that users have set on the table. It returns nil if
+// the table's schema has never set Grow, or if the record is damaged. In that case, setting a
+// schema starts a new record.
 func (t *Table) Declared() *Declared {
 	d := &Declared{}
 	if b, _ := t.Value(declaredName); json.Unmarshal(b, d) != nil || d.Schema == nil {
@@ -63,12 +68,13 @@ func (d *Declared) Equal(other *Declared) bool {
 	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
 }
 
-// Declares reports whether the node owner has effectively approved a job's schema for a table whose
-// schema has grown automatically. There are two cases:
+// Declares reports whether the node owner has effectively approved a job's schema. It is for tables
+// whose schema has been extended automatically by imported rows. The job's schema is approved in
+// two cases:
 //
-//   - The owner set that schema on the table.
-//   - The job's schema accepts every row that fits the declared schema, and needs no wider range of
-//     ids.
+//   - The node owner has set that same schema on the table.
+//   - The job's schema accepts every row that fits the schemas that the node owner has set, and
+//     needs no wider range of ids.
 func (t *Table) Declares(job *schemas.Schema) bool {
 	own, d := t.Schema(), t.Declared()
 	switch {
@@ -81,9 +87,11 @@ func (t *Table) Declares(job *schemas.Schema) bool {
 	return own.Grow && schemas.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
 }
 
-// widensIDs reports whether a job's schema has a wider range than the declared schema (set) in a
-// numeric id column that is required or is the label. A series of such jobs could reveal how many
-// rows lie in each range by which the table has grown.
+// widensIDs reports whether a job's schema allows a wider range of numeric ids than the schema that
+// users have set on the table (the set argument). It considers only id columns that are required or
+// are the label, because rows with an id outside the range of such a column are skipped. A series
+// of jobs with different ranges could therefore reveal how many rows lie in each range that imports
+// have added.
 func widensIDs(job, set *schemas.Schema) bool {
 	known := ColumnsByName(set)
 	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {
@@ -110,15 +118,16 @@ func (t *Table) DeclaredSchema() *schemas.Schema {
 	return &out
 }
 
-// wordsOf returns a table's schema without the categories that were added by growth.
+// wordsOf returns a table's schema (own) with only the categories that users have set. It omits the
+// categories that imported rows added automatically.
 func (d *Declared) wordsOf(own *schemas.Schema) *schemas.Schema {
 	// ToShare cannot fail, because it is given no rows.
 	set, _ := infer.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil })
 	return set
 }
 
-// SchemaToShare returns the table's schema without the rare or personal values that were added by
-// growth. See infer.ToShare.
+// SchemaToShare returns the table's schema without the rare or personal values that imported rows
+// added to it automatically. See infer.ToShare.
 func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -140,9 +149,9 @@ func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	return shared, nil
 }
 
-// WithoutDigests returns the schema without text encoder digests, which is how a table stores it. A
-// table treats the encoder's name only as a hint. If the digest were kept, the column would accept
-// a vector instead of text.
+// WithoutDigests returns the schema in the form in which a table stores it, without the digests of
+// text encoder models. A table treats the encoder's name only as a hint. If a text column kept the
+// encoder's digest, the column would accept an embedding vector in place of the text.
 func WithoutDigests(schema *schemas.Schema) *schemas.Schema {
 	if !engine.KeepsTexts(schema) {
 		return schema

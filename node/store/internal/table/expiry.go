@@ -16,9 +16,10 @@ import (
 type Keep struct {
 	All    time.Duration            // default period; 0 means forever
 	Tables map[string]time.Duration // per table name; overrides All
-	// Now returns the node's time, which may come from other machines. It decides when rows are
-	// hidden. Machine returns the machine's own clock. Rows are destroyed only if Machine or the
-	// node's uptime confirms the time.
+	// Now returns the node's time, which may come from the coordinators. This time decides when
+	// expired rows are hidden. Machine returns the time of the machine's own clock. Expired rows
+	// are destroyed only once the machine's clock or the node's uptime has confirmed the node's
+	// time.
 	Now, Machine func() time.Time
 }
 
@@ -90,7 +91,8 @@ func (m Moment) Cutoffs(table string) (hide, destroy int64) {
 // Expires reports whether the rows of a table expire.
 func (m Moment) Expires(table string) bool { return m.Keep.of(table) > 0 }
 
-// Confirm marks the node's current time as confirmed. It does nothing if no rows expire.
+// Confirm marks the node's current time as trusted, so that rows that have expired by this time may
+// be destroyed. It does nothing if no table has a retention period.
 func (m *Moment) Confirm() {
 	if m.Keep.shortest() > 0 {
 		m.Clock = m.Clock.Confirm(m.Node)
@@ -99,12 +101,15 @@ func (m *Moment) Confirm() {
 
 // ExpiryState is the content of the file ExpiryFileName.
 type ExpiryState struct {
-	Clock forget.Clock           `json:"clock"`
-	Holds map[string]forget.Hold `json:"holds,omitempty"` // by table name
+	Clock forget.Clock `json:"clock"`
+	// Holds lists, by table name, the deletions of expired rows that are being delayed because they
+	// look like a mistake.
+	Holds map[string]forget.Hold `json:"holds,omitempty"`
 }
 
-// SaveExpiry stores the state. If no rows expire it removes the file instead, because a stale time
-// would later look like a clock jump.
+// SaveExpiry saves the clock state and the delayed deletions to ExpiryFileName. If no table has a
+// retention period, it removes the file instead. The saved time would otherwise become stale, and
+// would look like a clock jump once a retention period is set again.
 func (p *Policy) SaveExpiry(state *ExpiryState) error {
 	p.expiry.Store(state)
 	if state.Clock == (forget.Clock{}) {
@@ -120,13 +125,16 @@ func (p *Policy) SaveExpiry(state *ExpiryState) error {
 // Hold returns the delay on destroying a table's expired rows, as of the last expiry check.
 func (p *Policy) Hold(table string) forget.Hold { return p.expiry.Load().Holds[table] }
 
-// ClockLost reports whether Load found no intact copy of the confirmed time.
+// ClockLost reports whether Load found no intact copy of the expiry state. That state includes the
+// confirmed time, which is the latest time that the node trusts (see forget.Clock).
 func (p *Policy) ClockLost() bool { return p.lostExpiry }
 
-// ResetClock replaces a lost confirmed time with the time of the oldest import, and records the
-// repair for the node owner.
+// ResetClock is called if the stored confirmed time (the latest time that the node trusts) was
+// lost. It replaces that time with the argument, which is the time of the oldest import. It also
+// records the repair, so that it can be reported to the node owner.
 func (p *Policy) ResetClock(oldest forget.Clock) {
-	if p.SaveExpiry(&ExpiryState{Clock: oldest}) == nil { // on error, the next expiry check saves it
+	// If saving fails, the new state is still in memory, and the next expiry check saves it.
+	if p.SaveExpiry(&ExpiryState{Clock: oldest}) == nil {
 		sealedfile.RecordRepair(p.dir, ExpiryFileName, "reset to the time of the oldest import; "+
 			"expired rows stay hidden until the node's uptime or choir data expire --yes confirms the clock")
 	}

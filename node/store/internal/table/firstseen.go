@@ -12,12 +12,13 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// The day on which a key was first seen determines which period's privacy budget its row spends. A
-// restore must not assign a row a second day, because the row would then get a second budget.
+// Private jobs keep a separate privacy budget for each day. A row spends the budget of the day on
+// which its key was first seen. A restore must not give a row a different first-seen day, because
+// the row would then get a second budget.
 
 const (
 	// UnknownFirstSeen is the first-seen time of a key whose real first-seen time is unknown. It is
-	// earlier than the window of any job.
+	// so early that a private job that reads only recent days never includes the row.
 	UnknownFirstSeen = 1
 	// catchUpName is the name under which a table stores the end of the catch-up period after a
 	// restore. During that period, a key that seems new may be an old key that the backup lacks.
@@ -28,8 +29,9 @@ const (
 )
 
 // FirstSeenOfNew returns the first-seen time for a key that is not in the index. That is normally
-// now. After a restore, however, the node owner reimports the rows that the backup lacks, so for
-// one day new keys get UnknownFirstSeen.
+// the current time (now). After a restore, however, the node owner imports the rows that the backup
+// lacks, and their keys only seem to be new. For 24 hours from the first such key, new keys
+// therefore get UnknownFirstSeen.
 func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	if x.unknownUntil == 0 {
 		until, err := x.tx.catchUpEnd(now)
@@ -44,8 +46,9 @@ func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	return now, nil
 }
 
-// catchUpEnd returns the end of the 24-hour catch-up period, which starts with the first new key
-// after a restore.
+// catchUpEnd returns the end of the catch-up period, during which new keys get UnknownFirstSeen.
+// The period lasts 24 hours from the first new key after a restore, and catchUpEnd starts it if
+// necessary. For a table that has no such period, it returns a time in the distant past.
 func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	b, err := tx.Value(catchUpName)
 	if err != nil {
@@ -65,15 +68,17 @@ func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }
 
-// MarkKeysLost records that the index may lack keys. The index is then rebuilt from the stored
-// rows, and new keys are treated as they are after a restore.
+// MarkKeysLost records that the key index may have lost keys. The stored rows are indexed again
+// when the index is next opened. As after a restore, keys that seem new get UnknownFirstSeen for 24
+// hours.
 func (tx *Tx) MarkKeysLost() error {
 	return errors.Join(tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
 }
 
-// KeepFirstSeen merges the key index of the empty table that a restore replaces into the restored
-// index, so that keys keep their first-seen times. That table (emptied) may be nil. The transaction
-// must hold the lock.
+// KeepFirstSeen is called when a restore replaces a table whose rows have all been deleted
+// (emptied). That table's key index still records when each key was first seen. KeepFirstSeen
+// merges it into the restored index, so that no key gets a new first-seen day. The argument may be
+// nil. The transaction must hold the lock.
 func (tx *Tx) KeepFirstSeen(emptied *Table) error {
 	for _, name := range tx.Base().ValueNames(keyIndexName) {
 		inIndex := name == keyIndexName || strings.HasPrefix(name, keyIndexName+"/")
@@ -92,8 +97,9 @@ func (tx *Tx) KeepFirstSeen(emptied *Table) error {
 	return nil
 }
 
-// mergeKeys adds to the current key index the keys that only an earlier index has. A key with
-// different first-seen days in the two indexes gets UnknownFirstSeen.
+// mergeKeys merges an earlier key index into the table's current one. It adds the keys that the
+// current index lacks. If the two indexes have different first-seen days for a key, the key gets
+// UnknownFirstSeen.
 func (tx *Tx) mergeKeys(values keyindex.Values) error {
 	earlier, err := keyindex.Open(values, keyIndexName)
 	if err != nil {
@@ -111,7 +117,9 @@ func (tx *Tx) mergeKeys(values keyindex.Values) error {
 		case err != nil:
 			return err
 		case !found:
-			return x.Note(old.Key, 0, old.First) // no block has place 0
+			// Keep only the key's first-seen time. Block.Place 0 means that the key has no stored
+			// row, because no block has that number.
+			return x.Note(old.Key, 0, old.First)
 		case e.First/daySeconds != old.First/daySeconds:
 			if err := twice.Add(sorter.Record{e.Place, e.High, uint64(e.Low)}); err != nil {
 				return err
@@ -129,8 +137,8 @@ func (tx *Tx) mergeKeys(values keyindex.Values) error {
 	return tx.forgetFirstSeen(twice)
 }
 
-// forgetFirstSeen sets the first-seen time of the given rows to UnknownFirstSeen. Each record holds
-// a block's place and a key.
+// forgetFirstSeen sets the first-seen time of the given rows to UnknownFirstSeen. Each sorter
+// record identifies one row by its Block.Place and its key.
 func (tx *Tx) forgetFirstSeen(rows *sorter.Sorter) error {
 	place, keys := uint64(0), map[keyindex.Key]bool{}
 	err := rows.Each(func(r *sorter.Record) (err error) {

@@ -10,9 +10,10 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// importLogName is the name of the value that holds the table's importlog.Record. The value is
-// small enough to be stored in the engine's block directory, so reading it needs no disk access,
-// and writing it needs no free space beyond the reserve.
+// importLogName is the name under which a table stores its importlog.Record. The record is small
+// enough for the engine to keep it with the index of blocks, which is held in memory. Reading it
+// therefore needs no disk access, and writing it needs only the disk space that the engine has
+// reserved.
 const importLogName = engine.LocalPrefix + "imports"
 
 // ImportLog returns the record of when the table received rows and when it last rejected a file. It
@@ -88,9 +89,9 @@ func (t *Table) SaveImportLog(ctx context.Context, note func(*Tx)) error {
 	return tx.Commit()
 }
 
-// editImportLog applies the edit callback to the import log. It writes the log if it differs from
-// the stored one, because of the edit or of a rejection that was not saved yet. The transaction
-// must hold the edit lock.
+// editImportLog applies the edit callback to the import log, and writes the log if it differs from
+// the stored one. It may differ even if the callback changes nothing, because the latest rejection
+// of a file may be recorded only in memory. The transaction must hold the edit lock.
 func (tx *Tx) editImportLog(edit func(*importlog.Record)) {
 	old, _ := tx.Value(importLogName)
 	r := tx.table.importLogFrom(old, tx.Base())
@@ -112,10 +113,11 @@ func (tx *Tx) LogFile(digest string) {
 	tx.editImportLog(func(r *importlog.Record) { r.TakeFile(tx.table.Now(), markOf(digest)) })
 }
 
-// LogIdleFile records a file that changed no rows. If the file has rows and is identical to the
-// previous file, it is logged as rejected with ImportedBefore. The previous file is looked up in
-// the log rather than among the imports: a file leaves no import if it only replaced rows, or if
-// its rows have expired.
+// LogIdleFile records in the import log that a file changed no rows. If the file has rows and is
+// identical to the previous file, it is logged as rejected with ImportedBefore.
+//
+// The digest of the previous file is taken from the log, because the table may have no import for
+// that file. A file leaves no import if it only replaced rows, or if its rows have expired.
 func (tx *Tx) LogIdleFile(digest string, hasRows bool) {
 	tx.editImportLog(func(r *importlog.Record) {
 		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && !tx.IsDryRun() {

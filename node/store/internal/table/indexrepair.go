@@ -12,9 +12,9 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// These constants mark where an entry came from while an index is rebuilt. They are added to the
-// entry's sequence number, so that among entries with the same key, the one from a stored row sorts
-// first.
+// A damaged index is rebuilt by sorting entries from two sources: the stored rows, and the readable
+// pages of the old index. One of these constants is added to each entry's sequence number to record
+// its source. Among entries with the same key, an entry from a stored row therefore sorts first.
 const (
 	fromRow   = 0
 	fromIndex = 1 << 31
@@ -37,8 +37,9 @@ func addEntry(to *sorter.Sorter, e keyindex.Entry, source uint64) error {
 		uint64(e.First)})
 }
 
-// writeIndex builds an index from the first entry of each key. It returns the number of keys that
-// were found only in rows, not in the old index.
+// writeIndex builds the named index from sorted entries. If a key has several entries, it uses the
+// first. It returns the number of keys that were found in stored rows but not in the readable pages
+// of the old index.
 func (tx *Tx) writeIndex(name string, entries *sorter.Sorter) (recovered int, err error) {
 	index, err := keyindex.Open(indexValues{tx}, name)
 	if err != nil {
@@ -68,9 +69,11 @@ func (tx *Tx) writeIndex(name string, entries *sorter.Sorter) (recovered int, er
 
 // IndexRepair is the result of the repair of a damaged index.
 type IndexRepair struct {
-	Name  string  // name of the index, for DescribeValue
-	Lossy bool    // some entries are lost permanently
-	Share float64 // key index only: the fraction of the key space with possible losses
+	Name  string // name of the index, for DescribeValue
+	Lossy bool   // some entries are lost permanently
+	// Share is the fraction of all possible keys that lie in ranges where entries may have been
+	// lost. It is set only for the key index.
+	Share float64
 }
 
 // RepairTokenIndex rewrites a damaged index of idempotency tokens. It returns nil if the index is
@@ -86,9 +89,10 @@ func (tx *Tx) RepairTokenIndex() (*IndexRepair, error) {
 	return &IndexRepair{Name: tokenIndexName, Lossy: loss.Entries > 0}, err
 }
 
-// RepairKeyIndex rebuilds a damaged key index from its intact pages and from the rows, each of
-// which stores when its key was first seen. If the rows do not account for all lost entries, it
-// records the affected key ranges as gaps. It returns nil if the index is intact.
+// RepairKeyIndex rebuilds a damaged key index from its intact pages and from the stored rows. Each
+// row records when its key was first seen, so its entry can be recreated. The entries of removed
+// rows cannot be recreated. If any entries may still be missing, RepairKeyIndex records the
+// affected key ranges (see keyGapsName). It returns nil if the index is intact.
 func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
 	entries := tx.NewSorter()
 	defer entries.Close()

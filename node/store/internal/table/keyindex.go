@@ -28,8 +28,8 @@ const (
 // keyCoverage describes which stored rows the key index covers.
 type keyCoverage struct {
 	Columns []string `json:"columns"` // the key columns
-	// Keyless is the Block.Place of the last block that has rows without a key. Such rows predate
-	// the key columns. It is 0 if there is no such block.
+	// Keyless is the Block.Place of the last block that contains rows without a key. Such rows were
+	// stored before the key columns were added. It is 0 if there is no such block.
 	Keyless uint64 `json:"keyless"`
 	// Copies is the number of stored rows that have the same key as an earlier row. Only the
 	// earliest is indexed.
@@ -40,11 +40,15 @@ type keyCoverage struct {
 type KeyIndex struct {
 	*keyindex.Index
 	keyCoverage
-	tx    *Tx
-	keys  *schemas.Keys
-	fresh *sorter.Sorter // entries waiting for Flush: key, place, first seen
+	tx   *Tx
+	keys *schemas.Keys
+	// fresh holds the entries that Note has recorded and Flush has not written yet. Each record
+	// contains the key, the Block.Place and the first-seen time.
+	fresh *sorter.Sorter
 
-	unknownUntil int64 // end of the catch-up period; 0 until FirstSeenOfNew loads it
+	// unknownUntil is the Unix time until which new keys get UnknownFirstSeen after a restore. It
+	// is 0 until FirstSeenOfNew loads it.
+	unknownUntil int64
 	gaps         []keyindex.Gap
 }
 
@@ -93,10 +97,12 @@ func (tx *Tx) InvalidateKeyIndex(next *schemas.Schema) error {
 	return tx.PutValue(keyCoverageName, nil)
 }
 
-// invalidateCopies marks the key index as stale if the table has rows with duplicate keys and the
-// transaction destroys or repairs rows. Only one row per key is indexed, and the transaction may
-// remove that row but leave its duplicates. A damaged keyCoverage is ignored, because it must not
-// prevent rows from being destroyed.
+// invalidateCopies runs before a commit. It matters only for a table in which several rows have the
+// same key. Only one of those rows is indexed, and a transaction that destroys or repairs rows may
+// remove that row but leave its duplicates. After such a transaction, the key index is therefore
+// marked as stale.
+//
+// A damaged keyCoverage record is ignored, because it must not prevent rows from being destroyed.
 func (tx *Tx) invalidateCopies() error {
 	if !tx.Destroys() && !tx.Repairs() {
 		return nil
@@ -136,8 +142,9 @@ func (tx *Tx) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 // Close releases the temporary files.
 func (x *KeyIndex) Close() { x.fresh.Close() }
 
-// Find returns the entry for a key. A key that may have been lost from a damaged index is reported
-// as found, with no row and with UnknownFirstSeen.
+// Find returns the entry for a key. If the key is missing but lies in a range in which the index
+// lost entries to damage, the table may have seen it before. Find then reports it as found, with a
+// Place of 0 (no stored row) and with UnknownFirstSeen.
 func (x *KeyIndex) Find(key keyindex.Key) (keyindex.Entry, bool, error) {
 	e, found, err := x.Index.Find(key)
 	if !found && err == nil && slices.ContainsFunc(x.gaps, key.In) {
@@ -192,8 +199,9 @@ func (x *KeyIndex) Flush() error {
 	})
 }
 
-// Append appends a row whose key the table does not have. m.FirstSeen must be 0 for a key that was
-// never seen before. If m.Part is empty, the split is derived from the key.
+// Append appends a row whose key belongs to no stored row, and records the key for the index. If
+// the table has had the key before, m.FirstSeen must be its original first-seen time; otherwise it
+// must be 0. If m.Part is empty, the split is derived from the key.
 func (x *KeyIndex) Append(
 	a *engine.Appender, row schemas.Row, m engine.Meta,
 ) (place uint64, err error) {
@@ -212,9 +220,10 @@ func (x *KeyIndex) Append(
 	return place, x.Note(key, place, m.FirstSeen)
 }
 
-// keyGapsName is the name under which a table stores its key gaps. A gap is a range of keys in
-// which a damaged index may have lost the keys of removed rows. Without this list, such a key would
-// get a second first-seen day, and so a second privacy budget. See KeyIndex.Find.
+// keyGapsName is the name under which a table stores the ranges of keys in which its key index lost
+// entries to damage. A key in such a range may belong to a row that was stored once and then
+// removed. Without this list, that row would get a new first-seen day if it were imported again,
+// and so a second privacy budget. See KeyIndex.Find.
 const keyGapsName = "key gaps"
 
 func (tx *Tx) keyGaps() (gaps []keyindex.Gap, err error) {

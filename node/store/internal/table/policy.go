@@ -32,13 +32,17 @@ type Policy struct {
 	keep       atomic.Pointer[Keep]
 	expiry     atomic.Pointer[ExpiryState]
 
-	// suspended holds the row owners whose rows are suspended (hidden but not destroyed). Each one
-	// is represented as an unfinished erasure. The list is never saved to disk.
-	suspended     atomic.Pointer[forget.Tombstones]
-	keepSuspended atomic.Bool // already suspended rows stay hidden; see Suspend
+	// suspended holds the row owners whose rows are hidden but not destroyed. It reuses the
+	// tombstone type: each owner is listed as if their erasure had been ordered but not finished.
+	// The list is never saved to disk.
+	suspended atomic.Pointer[forget.Tombstones]
+	// keepSuspended is true if suspended rows must stay hidden even when their owner is no longer
+	// listed. See Suspend.
+	keepSuspended atomic.Bool
 
-	lostTombstones error // see LostTombstones
-	lostExpiry     bool  // Load found no intact copy of ExpiryFileName
+	// lostTombstones is the error to report if Load found no intact copy of the tombstones.
+	lostTombstones error
+	lostExpiry     bool // Load found no intact copy of ExpiryFileName
 
 	saving sync.Mutex // serialises updates of tombstones
 

@@ -25,8 +25,9 @@ func CheckStableSplit(st *engine.State) error {
 	return nil
 }
 
-// TrainsPrivately reports whether a private job trains on a block. Even if it does, the job skips
-// any rows of the block that are in the test split.
+// TrainsPrivately reports whether a differentially private job trains on the rows of a block. That
+// is the case if the block's import assigns any rows to the training split. The job still skips any
+// rows of the block that are in the test split.
 func TrainsPrivately(st *engine.State, b *engine.Block) bool {
 	return st.Import(b.ImportID).Shares.Train > 0
 }

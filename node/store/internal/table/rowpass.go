@@ -25,8 +25,10 @@ type Predicate func(row schemas.Row, m *engine.Meta) bool
 // damaged block, so that damage does not prevent other rows from being erased or expired.
 type RowPass struct {
 	*Tx
-	ctx         context.Context
-	WholeOwners bool  // the pass affects all of an owner's rows at once, including their histories
+	ctx context.Context
+	// WholeOwners is true if the pass hides or removes all rows of an owner together. History
+	// columns that are grouped by owner then need no separate search for that owner's values.
+	WholeOwners bool
 	unread      error // error for the first unreadable block
 }
 
@@ -77,8 +79,9 @@ func (pass *RowPass) Scan(f func(b *engine.Block, row schemas.Row, m *engine.Met
 	})
 }
 
-// historiesWith finds the history columns (sequences of ids from earlier rows) that may contain
-// values from the rows that the predicate selects.
+// historiesWith prepares for hiding or removing the rows that the predicate selects. Other rows may
+// repeat their values in history columns (sequences of ids from earlier rows). The result
+// identifies those histories, so that they can be cleared.
 func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	histories := forget.HistoriesOf(pass.Schema())
 	if !pass.Schema().Gathers() || pass.WholeOwners && !forget.SharesHistories(pass.Schema()) {
@@ -94,8 +97,9 @@ func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	})
 }
 
-// blankHistories clears the affected histories in rows, and reports whether any changed. It skips
-// rows whose Meta.Hidden has one of the bits in except.
+// blankHistories clears the history columns that may contain values of hidden or removed rows, as
+// found by historiesWith. It skips a row if its Meta.Hidden has one of the bits in the "except"
+// argument. It reports whether any row changed.
 func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8) (changed bool) {
 	for i := range rows.Len() {
 		changed = rows.Meta[i].Hidden&except == 0 && histories.Blank(rows.Row(i)) || changed
@@ -115,9 +119,11 @@ func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 }
 
 // HideOnly sets a bit of Meta.Hidden in the rows that the predicate selects, clears the bit in all
-// other rows, and commits. It also clears the history columns that refer to hidden rows, except in
-// feedback rows. A client may have supplied the history of a feedback row, so it could not be
-// rebuilt when the rows are unhidden.
+// other rows, and commits.
+//
+// It also clears the history columns (sequences of ids from earlier rows) that may contain values
+// of the hidden rows. Feedback rows are an exception. Their history may have been supplied by a
+// client, so it could not be rebuilt when the rows are unhidden.
 func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	histories, err := pass.historiesWith(hidden)
 	if err != nil {
@@ -143,9 +149,10 @@ func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	return pass.Commit()
 }
 
-// RemoveRows removes the rows that the predicate selects from their blocks and from history
-// columns. It returns the number of removed rows. An import that becomes empty is removed too,
-// unless some of its rows were lost and may still be restored.
+// RemoveRows removes the rows that the predicate selects, and clears the history columns of other
+// rows that may contain their values. It returns the number of removed rows. An import that becomes
+// empty is removed too. However, an import that has lost rows to damage is kept, because those rows
+// may still be restored.
 func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	histories, err := pass.historiesWith(gone)
 	if err != nil {

@@ -17,9 +17,11 @@ func (t *Table) Rows(part engine.Part) ([]schemas.Row, error) {
 }
 
 // rowsIn returns the rows of a split, converted to the given schema. The terms argument is the
-// converter, or nil if no conversion is needed. Rows are converted before their history columns are
-// built. Each history therefore holds the newest items that the given schema knows, just as it does
-// at prediction time.
+// converter, or nil if no conversion is needed.
+//
+// History columns (sequences of ids from earlier rows) are built after the conversion. Each history
+// therefore holds the newest items that are valid in the given schema, just as it does at
+// prediction time.
 func (t *Table) rowsIn(
 	sn *engine.Snapshot, schema *schemas.Schema, terms *schemas.Terms, part engine.Part,
 ) ([]schemas.Row, error) {
@@ -97,7 +99,8 @@ func (t *Table) Count(part engine.Part) (n int, err error) {
 	return t.State().Count(part), nil
 }
 
-// rowCounts caches how many rows fit an older schema.
+// rowCounts caches the results of CountAs: the number of rows that remain valid after conversion to
+// another schema.
 type rowCounts struct {
 	mu       sync.Mutex
 	revision uint64         // revision of the store when the rows were counted
@@ -190,7 +193,9 @@ func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Hold
 	}
 	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 		if skip--; skip < 0 {
-			terms.Into(converted, row) // the item is valid even if the row lacks other values
+			// Ignore whether the converted row is valid. The owner has the row's item even if the
+			// row lacks other required values.
+			terms.Into(converted, row)
 			h.Add(converted)
 		}
 		return nil

@@ -56,9 +56,10 @@ func growingMisfit(own, job *schemas.Schema) string {
 	return rowDifference(own, job, "job")
 }
 
-// mayBeAbsent reports whether a job can treat a column that a table lacks as missing in all rows. A
-// table must have the id and time columns, because they group and order rows for histories and for
-// privacy.
+// mayBeAbsent reports whether a job can use a table that lacks column c, by treating the column's
+// value as missing in every row. This is possible for optional numeric, category, boolean and text
+// columns. The table must have the job's id and time columns, because they group and order rows for
+// history columns and for privacy.
 func mayBeAbsent(c *schemas.Column) bool {
 	return !c.Required &&
 		slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Category, schemas.Boolean,

@@ -51,8 +51,9 @@ func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombsto
 	})
 }
 
-// orStillSuspended extends a predicate so that it also selects the rows that are already suspended.
-// It does so only if Policy.Suspend was last called with keep set to true.
+// orStillSuspended extends a predicate so that it also selects the rows that are already hidden as
+// suspended, which keeps them hidden. It does so only if Policy.Suspend was last called with keep
+// set to true. Otherwise it returns the predicate unchanged.
 func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	if !t.policy.keepSuspended.Load() {
 		return hidden

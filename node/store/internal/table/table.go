@@ -23,7 +23,9 @@ type Table struct {
 	*engineDB
 	policy    *Policy
 	rowCounts rowCounts
-	refusal   atomic.Pointer[importlog.Refusal] // latest rejected file, even if it could not be saved
+	// refusal records the most recent rejection of a file. It is kept in memory, so that it is
+	// reported even if the import log could not be saved.
+	refusal atomic.Pointer[importlog.Refusal]
 }
 
 // New returns the Table stored in an open DB.

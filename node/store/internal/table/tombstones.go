@@ -10,8 +10,8 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Erased and expired rows must not come back. New rows therefore pass through a forget.Gate, and
-// every commit calls enforceTombstones.
+// Erased and expired rows must not be stored again by a later import or restore. New rows therefore
+// pass through a filter (forget.Gate), and every commit calls enforceTombstones.
 
 // TombstonesValue is the key under which each table of a backup stores a copy of the node's
 // tombstones.
@@ -32,10 +32,12 @@ func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	return func(row schemas.Row, m *engine.Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
-// enforceTombstones runs under the edit lock before a transaction commits. An erasure that starts
-// later waits for that lock, so it will see the transaction's rows. However, an erasure may have
-// started while the transaction was adding rows without the lock. If any of the new rows belong to
-// the erased owner, the commit fails.
+// enforceTombstones runs under the edit lock before a transaction commits. An import writes its
+// rows without holding that lock, so a customer may have been erased since the import started. If
+// any of the new rows belong to that customer, the commit fails.
+//
+// An erasure that starts after this check must wait for the lock, so it will find the transaction's
+// rows itself.
 func (tx *Tx) enforceTombstones() error {
 	now := tx.table.policy.tombstones.Load()
 	lost := tx.table.policy.lostTombstones

@@ -19,7 +19,8 @@ type Tx struct {
 	tombstones *forget.Tombstones // the node's tombstones when the transaction started
 	staging    bool               // the transaction started without the edit lock
 	restore    bool               // the transaction restores a backup
-	gated      bool               // the transaction adds new rows through NewGate
+	// gated is true if NewGate was called, which means that the transaction adds new rows.
+	gated bool
 }
 
 // Edit starts a transaction that holds the edit lock until it ends.
@@ -31,7 +32,8 @@ func (t *Table) Edit(ctx context.Context) (*Tx, error) {
 	return t.newTx(tx, false), nil
 }
 
-// Begin starts a transaction that stages new imports without the edit lock.
+// Begin starts a transaction for new imports. It writes rows without holding the edit lock, and the
+// rows stay invisible until it commits.
 func (t *Table) Begin() *Tx { return t.newTx(t.engineDB.Begin(), true) }
 
 // BeginRestore starts a transaction that fills an empty table from a backup.
@@ -49,7 +51,8 @@ func (t *Table) newTx(tx *engine.Tx, staging bool) *Tx {
 	return &Tx{engineTx: tx, table: t, tombstones: t.policy.tombstones.Load(), staging: staging}
 }
 
-// Commit applies the table's rules under the edit lock, and then commits.
+// Commit acquires the edit lock, enforces tombstones and suspensions, updates the data that is
+// derived from rows, and then commits.
 func (tx *Tx) Commit() error {
 	defer tx.Abort()
 	if err := tx.Lock(context.Background()); err != nil || tx.IsDryRun() {

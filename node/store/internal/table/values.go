@@ -36,9 +36,11 @@ func DescribeValue(name string) string {
 	return fmt.Sprintf("the internal value %q", name)
 }
 
-// RepairValue corrects a damaged value if only one bit has flipped. Otherwise it removes the value.
-// The exception is the list of ranges that the key index has lost (keyGapsName), which is replaced
-// by one range that covers all keys.
+// RepairValue repairs one of the table's named metadata values. If only one bit has flipped, it
+// corrects that bit. Otherwise it removes the value.
+//
+// The list of key ranges in which the key index lost entries (keyGapsName) is never removed. If
+// that list cannot be corrected, it is replaced with one range that covers all keys.
 func (tx *Tx) RepairValue(name string) error {
 	sn := tx.table.Pin()
 	defer sn.Close()

@@ -16,15 +16,19 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// An embedding vector reveals its text, so cached vectors are kept in the store and destroyed with
-// their rows. For each block and text encoding, the store holds one named value: a map from the
-// hash of a text to its vector. A vector therefore survives changes to other rows. Backups omit
-// these values.
+// An embedding vector can reveal the text that it was computed from, so cached vectors are kept in
+// the store and destroyed with their rows. For each block and text encoding, the store holds one
+// named value, which maps the hash of each text to its vector. A vector therefore stays valid when
+// other rows of the block change. Backups omit these values.
 //
-// A value is named ~vectors/ENCODING/PLACE/VERSION/CUT. PLACE identifies the block. VERSION is the
-// block's version if the value has vectors for exactly the texts of that version, and otherwise 0.
-// CUT is the number of rows whose text was truncated. The names alone therefore show which blocks
-// still need encoding.
+// Each value has a name of the form ~vectors/ENCODING/PLACE/VERSION/CUT:
+//
+//   - PLACE is the Block.Place.
+//   - VERSION is the block's version if the value has vectors for exactly the texts of that
+//     version. Otherwise it is 0.
+//   - CUT is the number of rows whose text was truncated.
+//
+// The names alone therefore show which blocks still need encoding.
 const (
 	VectorsPrefix = engine.LocalPrefix + "vectors/"
 	encodingsName = engine.LocalPrefix + "encodings" // lists the encodings that have cached vectors
@@ -161,7 +165,8 @@ func (tx *Tx) putVectors(
 ) error {
 	prefix := encodingPrefix(e)
 	old, _, _ := vectorsOf(tx.Base(), prefix, b)
-	stored, _ := tx.table.Value(old) // damaged vectors are recomputed
+	// Ignore a read error. Damaged vectors are treated as missing, and are computed again later.
+	stored, _ := tx.table.Value(old)
 	known := vectorcache.Decode(stored, e.Dim)
 	maps.Copy(known, more)
 	if old != "" {
@@ -192,10 +197,12 @@ func (tx *Tx) putVectors(
 		kept.Encode())
 }
 
-// pruneVectors runs before a transaction commits. It removes the vectors of dropped blocks. If the
-// transaction destroys rows, it also removes every vector whose text is gone, even if an earlier
-// transaction removed the text. Vectors must never prevent rows from being destroyed, so if a
-// block's vectors cannot be pruned, they are all dropped.
+// pruneVectors removes cached embedding vectors before a transaction commits. It removes the
+// vectors of dropped blocks. If the transaction destroys rows, it also removes every vector whose
+// text is no longer stored, even if an earlier transaction removed that text.
+//
+// A problem with the cache must never prevent rows from being destroyed. If a block's vectors
+// cannot be filtered, all of them are therefore removed.
 func (tx *Tx) pruneVectors() {
 	base, dropped := tx.Base(), tx.Dropped()
 	if !engine.KeepsTexts(base.Schema) || !tx.Destroys() && len(dropped) == 0 {
@@ -220,7 +227,9 @@ func (tx *Tx) pruneVectors() {
 			case whole:
 				sound[name] = true
 			case name != "" && tx.HasRoom():
-				_ = tx.putVectors(e, b, nil, rows) // on error, the block's vectors are dropped
+				// If this fails, all of the block's cached vectors are removed, so the error can be
+				// ignored.
+				_ = tx.putVectors(e, b, nil, rows)
 			}
 		}
 	}

@@ -12,13 +12,15 @@ import (
 // errAllUsed stops the search for unused vocabulary entries early.
 var errAllUsed = errors.New("all vocabulary entries are in use")
 
-// PruneVocabulary replaces unused vocabulary entries with placeholders, because an entry may be a
-// person's name. It replaces only entries that imported rows added, and not declared ones.
+// PruneVocabulary replaces the vocabulary entries that no stored row uses with placeholders,
+// because an entry may be a person's name. It replaces only entries that imported rows added, and
+// not those that a user set in the schema.
 //
-// Category numbers keep their meaning, so no row changes. If a repair recovers an older schema,
-// that schema still reads the rows correctly. Nothing is pruned if a block is unreadable. A table
-// whose schema does not set Grow is never pruned, because its vocabulary determines which files and
-// jobs it accepts.
+// The remaining categories keep their numbers, so no row needs to change. For the same reason, an
+// older schema that a repair recovers still reads the rows correctly.
+//
+// Nothing is pruned if a block is unreadable. A table whose schema does not set Grow is never
+// pruned, because its vocabulary determines which files and jobs it accepts.
 func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	var d Declared
 	if b, _ := tx.Value(declaredName); !tx.Schema().Grow || json.Unmarshal(b, &d) != nil ||
@@ -49,8 +51,8 @@ func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 }
 
 // pruneVocabularyIfRoom calls PruneVocabulary only if there is enough disk space. It is for
-// transactions that must be able to free space on a full disk. A later transaction then prunes the
-// vocabulary.
+// transactions that must be able to free space on a full disk. If it skips the pruning, a later
+// transaction prunes the vocabulary instead.
 func (tx *Tx) pruneVocabularyIfRoom(ctx context.Context) error {
 	if tx.table.CheckSpace(engine.FlushBytes) != nil {
 		return nil
