@@ -18,20 +18,24 @@ const rosterFile = "roster"
 // ErrNotListed is returned for a coordinator that is not in the node's roster.
 var ErrNotListed = errors.New("its key is not in the roster of coordinators")
 
-// Roster stores the newest roster, which is the list of coordinators signed by a majority of them.
-// The node rejects all other coordinators, even if the root certified them. Until it has a roster,
-// it accepts every coordinator with a valid certificate. A nil *Roster behaves as if there were no
-// roster yet.
+// Roster stores the node's newest roster. A roster lists the coordinators and is signed by a
+// majority of them. The node rejects any coordinator that is not listed, even if it has a
+// certificate from the federation's root. Until the node has a roster, it accepts every coordinator
+// with a valid certificate. A nil *Roster behaves as if there were no roster yet.
 type Roster struct {
 	file sealedfile.Mirrored
 
 	SawUnlisted atomic.Bool // set when a coordinator outside the roster is rejected
-	SawNewKey   atomic.Bool // set when a coordinator's key is rejected for the first time
+	// SawNewKey is set when the node rejects a coordinator whose key it has not rejected before.
+	// The node then searches for a newer roster without waiting for its backoff.
+	SawNewKey atomic.Bool
 
-	mu       sync.Mutex // guards the fields below
-	current  *audit.Roster
-	lost     error    // see Identity.LostTrust
-	unlisted []string // keys rejected since the last roster update; at most MaxAddresses
+	mu      sync.Mutex // guards the fields below
+	current *audit.Roster
+	lost    error // non-nil if the saved roster is lost; see Identity.LostTrust
+	// unlisted holds the keys of the coordinators that the node has rejected since the roster last
+	// changed. It holds at most MaxAddresses keys.
+	unlisted []string
 }
 
 func openRoster(dir string, box *seal.Box) (*Roster, error) {
@@ -114,8 +118,8 @@ func (b *Roster) Advance(next audit.Roster) error {
 	return b.save(next)
 }
 
-// Recover replaces a lost roster with one that the node owner has vouched for by supplying a new
-// token. It does nothing if the roster is not lost.
+// Recover saves next as the roster if the node's saved roster is lost, and otherwise does nothing.
+// The caller must have checked next against a new join token from the node owner.
 func (b *Roster) Recover(next audit.Roster) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -173,12 +177,14 @@ func (b *Roster) Check(who seal.Identity) error {
 var ErrBrokenChain = errors.New("if the coordinators were replaced, start this node with " +
 	"--join-file and a new token; the node keeps its data")
 
-// BrokenChain returns an error that wraps ErrBrokenChain and names the offered and current roster
-// versions.
+// BrokenChain returns the error for a new roster that was not signed by a majority of the node's
+// current roster. The arguments are the versions of the new and the current roster. The error wraps
+// ErrBrokenChain.
 func BrokenChain(next, held uint64) error {
 	return fmt.Errorf("roster %d is not signed by a majority of roster %d; %w", next, held,
 		ErrBrokenChain)
 }
 
-// MaxAddresses is the maximum number of known coordinators. A federation has at most seven.
+// MaxAddresses limits the number of coordinators that a node keeps track of. A federation has at
+// most seven coordinators.
 const MaxAddresses = 16

@@ -9,7 +9,7 @@ import (
 
 const tokenFile = "last-token"
 
-// LoadToken returns the last token that the node owner supplied, or an empty token if there is
+// LoadToken returns the last join token that the node owner supplied, or an empty token if there is
 // none.
 func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
 	file := sealedfile.MirroredIn(dir, tokenFile, box)

@@ -15,26 +15,31 @@ import (
 )
 
 const (
-	maxSampleRows      = 1024 // rows or requests sampled per day
-	driftRetentionDays = 30   // how long a day's drift results are kept
-	// If a day has too few rows, rows from up to borrowedDays earlier days are included.
+	// maxSampleRows limits the number of rows or prediction requests that one drift check samples.
+	maxSampleRows      = 1024
+	driftRetentionDays = 30 // how long a day's drift results are kept
+	// If too few rows arrived on a day to check for drift, the check also uses rows from up to
+	// borrowedDays earlier days.
 	borrowedDays = 14
 )
 
-// Columns holds the drift results for one day's new rows or prediction requests, compared with the
-// rows that the release was trained on.
+// Columns holds the result of one drift check, column by column. The check compares one day's new
+// rows, or its prediction requests, with the rows that the release was trained on.
 type Columns struct {
 	Day      time.Time `json:"day"` // start of the day in UTC
 	Requests bool      `json:"requests,omitempty"`
-	Rows     int       `json:"rows"` // if under 50, earlier days' rows are added where possible
-	// Enough is true if there is enough data to report drift: 50 rows, or 50 requests regardless of
-	// how many rows each has.
+	// Rows is the number of rows that the result is based on. If fewer than 50 new rows arrived on
+	// Day, rows from earlier days are included where possible.
+	Rows int `json:"rows"`
+	// Enough is true if the check had enough data to report drift. A check of new rows needs 50
+	// rows. A check of prediction requests needs 50 requests, however many rows each request
+	// contains.
 	Enough  bool           `json:"enough"`
 	Columns []drift.Column `json:"columns"`
 }
 
-// setColumns stores a day's drift results. It replaces results of the same kind for that day or a
-// later one.
+// setColumns stores the result of a day's drift check. It replaces any results for the same day or
+// a later day. Results for new rows and results for prediction requests never replace each other.
 func (h *history) setColumns(c Columns) {
 	h.Columns = append(slices.DeleteFunc(slices.Clone(h.Columns), func(old Columns) bool {
 		return old.Requests == c.Requests && !old.Day.Before(c.Day)
@@ -60,19 +65,24 @@ func (h history) newestColumns(now time.Time) (all []Columns) {
 type reference struct {
 	*drift.Reference
 	release *model.Model
-	from    *store.Snapshot // closed snapshot of the source table; nil if there is no table
+	// from is the table snapshot from which the distributions were computed, or nil if the node has
+	// no table. It is already closed, and is kept only to detect that rows were removed.
+	from *store.Snapshot
 }
 
 func (r reference) validFor(m *model.Model, hasTable bool) bool {
 	return r.release == m && (r.from != nil) == hasTable && (r.from == nil || r.from.Err() == nil)
 }
 
-// projection extracts the columns that are checked for drift from a table's rows.
+// projection takes a row of a table and extracts the values of the columns that are checked for
+// drift.
 type projection struct {
-	schema    *schemas.Schema
-	terms     *schemas.Terms
-	watched   []int
-	from, to  []int // offsets in table rows (-1 if absent) and in the release's rows
+	schema  *schemas.Schema
+	terms   *schemas.Terms
+	watched []int
+	// For each checked column, from holds its offset in a row of the table, or -1 if the table
+	// lacks the column. to holds its offset in a row that was converted to the release's schema.
+	from, to  []int
 	converted schemas.Row
 	values    []float64
 }
@@ -104,7 +114,9 @@ func watchedOffsets(s *schemas.Schema) (places []int) {
 // until the next call. The invalid argument, which may be nil, has one counter per column. project
 // increments a column's counter if the value is unknown to the release or out of its range.
 func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
-	p.terms.Into(p.converted, row) // rows that the release would exclude are also checked
+	// Convert the row to the release's schema. The row is checked for drift even if that schema
+	// would exclude it.
+	p.terms.Into(p.converted, row)
 	for k, i := range p.watched {
 		c, x, stored := &p.schema.Columns[i], p.converted[p.to[k]], math.NaN()
 		if p.from[k] >= 0 {
@@ -154,8 +166,8 @@ func (w *Monitor) referenceOf(
 	return l.reference.Reference, nil
 }
 
-// pause returns a function that yields to predictions and then returns an error if ctx is
-// cancelled.
+// pause returns a function to call between the steps of a long computation. The function waits
+// briefly if prediction requests are being served. It returns an error if ctx is cancelled.
 func (w *Monitor) pause(ctx context.Context) func() error {
 	predictions := w.Server.Pauser()
 	return func() error {
@@ -169,7 +181,9 @@ func (w *Monitor) compareRows(
 	ctx context.Context, m *model.Model, rows *examples.Reader, h *history, last examples.Mark,
 ) error {
 	d := dayOf(time.Unix(last.Arrived, 0))
-	h.Columns = slices.DeleteFunc(slices.Clone(h.Columns), // the rows of later days have been deleted
+	// The table's newest row arrived on day d. Any result for a later day therefore describes rows
+	// that have since been deleted, so remove it.
+	h.Columns = slices.DeleteFunc(slices.Clone(h.Columns),
 		func(c Columns) bool { return !c.Requests && c.Day.After(d) })
 	after := func(t time.Time) examples.Mark {
 		return slices.MaxFunc([]examples.Mark{h.First, examples.EndOf(t)}, examples.Mark.Compare)
@@ -229,8 +243,9 @@ func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	}
 	now := Columns{dayOf(requested.Last), true, requested.Rows, s.Enough, ref.Compare(&s, true)}
 	w.updateHistory(name, func(h *history) {
-		// The server discards requests after a day and on restart, so only a few may be available.
-		// Do not replace a conclusive result with one that is based on too few requests.
+		// The prediction server discards its record of requests after a day and on restart, so only
+		// a few requests may be available. A result from too few requests must not replace a recent
+		// result that was based on enough requests.
 		conclusive := func(c Columns) bool { return c.Requests && c.Enough }
 		if conclusive(now) || !slices.ContainsFunc(h.newestColumns(requested.Last), conclusive) {
 			h.setColumns(now)

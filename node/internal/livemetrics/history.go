@@ -12,38 +12,45 @@ import (
 // history holds the live metrics and drift results of one model. Its slices and maps are
 // copy-on-write: they are replaced, never modified in place.
 type history struct {
-	// Mark is the position after which rows still have to be evaluated. Each earlier row is already
-	// counted in Periods, or may have been used for training.
+	// Mark records how far evaluation has progressed through the table's rows, in order of arrival.
+	// Rows after Mark still have to be evaluated. Earlier rows are either included in Periods
+	// already, or skipped because the model may have been trained on them.
 	Mark    examples.Mark `json:"mark"`
 	Periods []Period      `json:"periods"`
 	Metric  string        `json:"metric"` // key of the metric in Periods, such as auc
 	Title   string        `json:"title"`  // display name of the metric
-	// Imports holds the days on which each of the table's recent imports added rows, by import id.
+	// Imports maps the id of each recent import to the range of days on which it added rows. If an
+	// import is deleted, the results for those days are removed.
 	Imports map[string]dayRange `json:"imports,omitempty"`
-	// FutureMark keeps an earlier value of Mark that was found to lie in the future. That value is
-	// restored when the clock catches up, in case the clock was only set back temporarily.
+	// FutureMark saves the old value of Mark if Mark had to be reset because it was more than a day
+	// ahead of the clock. The clock may have been set back only temporarily, so Mark is restored
+	// from FutureMark when the clock catches up.
 	FutureMark  examples.Mark `json:"ahead,omitzero"`
 	First       examples.Mark `json:"first"`   // value of Mark when the first release arrived
 	ReleaseMark examples.Mark `json:"learnt"`  // value of Mark when the current release arrived
 	Release     uint64        `json:"release"` // version of the release in use
 	Columns     []Columns     `json:"columns,omitempty"`
-	Points      []point       `json:"figures,omitempty"` // scores to report, oldest first
-	Pending     point         `json:"pending,omitzero"`  // sum of finished periods not yet in Points
-	// LastPointDay is the day of the last entry added to Points, even if that entry has since been
-	// removed.
+	// Points holds the scores that may be sent to the coordinators, oldest first.
+	Points []point `json:"figures,omitempty"`
+	// Pending accumulates the scores of finished periods until they can be added to Points as one
+	// score.
+	Pending point `json:"pending,omitzero"`
+	// LastPointDay is the day of the last score that was added to Points, even if that score has
+	// since been removed. It ensures that at most one score is reported per day.
 	LastPointDay time.Time `json:"told,omitzero"`
-	// Withheld is a release version. Live metrics of this and earlier releases are not sent to the
-	// coordinators.
+	// Withheld is the newest release version whose live metrics must not be sent to the
+	// coordinators. The live metrics of all earlier releases are not sent either.
 	Withheld uint64 `json:"withheld,omitempty"`
 
-	// open is today's unfinished period. It covers the rows after Mark, up to openEnd, and is
-	// recomputed whenever the table changes.
+	// open holds the scores on the rows that have arrived today and are not in Periods yet. These
+	// are the rows after Mark, up to openEnd. The scores are recomputed whenever the table changes.
 	open    *Period
 	openEnd examples.Mark
 }
 
-// saveKey summarises the parts of the history that cannot be recomputed. The history is saved
-// whenever the key changes, which happens a few times a day.
+// saveKey returns a comparable summary of the parts of the history that could not be recomputed
+// after a restart. The history is written to disk whenever this summary changes, which happens a
+// few times a day.
 func (h *history) saveKey() (o struct {
 	mark                              examples.Mark
 	release, withheld                 uint64
@@ -71,15 +78,17 @@ func (h *history) setMetric(f task.Figure) {
 	}
 }
 
-// moveMark advances the mark. It never moves the mark backwards, because hidden rows may become
-// visible again and lost rows may be restored.
+// moveMark advances h.Mark, the position up to which rows count as evaluated. It never moves h.Mark
+// backwards, even if the newest rows have disappeared. Such rows may become visible again or be
+// restored, and must not be evaluated a second time.
 func (h *history) moveMark(to examples.Mark) {
 	if to.Compare(h.Mark) > 0 {
 		h.Mark = to
 	}
 }
 
-// closeOpen moves today's unfinished period into Periods.
+// closeOpen finalises the scores in h.open, which cover the most recently evaluated rows. It adds
+// them to h.Periods and advances h.Mark past those rows.
 func (h *history) closeOpen() {
 	if h.open == nil {
 		return
@@ -98,7 +107,7 @@ func (h *history) closeOpen() {
 	}
 }
 
-// all returns all periods, including today's unfinished period.
+// all returns the scores of all periods, including today's provisional scores in h.open.
 func (h history) all() []Period {
 	h.closeOpen()
 	return h.Periods
@@ -135,14 +144,17 @@ func (h *history) expire(now time.Time, last examples.Mark) {
 	h.drop(oldest.After)
 	h.Columns = slices.DeleteFunc(h.Columns,
 		func(c Columns) bool { return now.Sub(c.Day) > driftRetentionDays*day })
-	if h.LastPointDay.Unix() > horizon { // a day in the future would block all further reports
+	// If the clock was wrong, the last reported day may be in the future. Reset it, because a new
+	// score is reported only for a later day.
+	if h.LastPointDay.Unix() > horizon {
 		h.Points = slices.DeleteFunc(h.Points, func(f point) bool { return f.Day.After(now) })
 		h.LastPointDay = dayOf(now)
 	}
 }
 
-// syncImports updates the list of imports. It removes the results for the days of deleted imports,
-// whose rows were probably wrong.
+// syncImports updates h.Imports from the table's current list of imports. If an import has been
+// deleted, its rows were probably wrong, so the results for the days on which it added rows are
+// removed.
 func (h *history) syncImports(all []store.Import) {
 	next, present := map[string]dayRange{}, map[string]bool{}
 	for _, one := range all {

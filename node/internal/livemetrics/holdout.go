@@ -11,16 +11,18 @@ import (
 
 const laterDays = 30
 
-// Later compares a node's models on the rows that arrived in the last 30 days. Each row arrived
-// after the models that were evaluated on it, so it was not used to train or select any of them.
-// Shared, Alone and Personal are the metrics of the federated, local and personal models.
+// Later compares a node's models on the rows that arrived in the last 30 days. A model is evaluated
+// only on rows that arrived after the model did, so none of these rows was used to train or select
+// it. Shared, Alone and Personal are the metrics of the federated, local and personal models.
 type Later struct {
 	Figure   string   `json:"figure"` // name of the metric, such as AUC
 	Rows     int64    `json:"rows"`
 	Shared   float64  `json:"shared"`
 	Alone    *float64 `json:"alone,omitempty"`
 	Personal *float64 `json:"personal,omitempty"`
-	LeftOut  int64    `json:"left_out,omitempty"` // rows skipped because one model was unavailable
+	// LeftOut is the number of rows that were skipped because one of the compared models did not
+	// exist when they arrived.
+	LeftOut int64 `json:"left_out,omitempty"`
 }
 
 // Later compares the kinds of models (federated, local and personal) that the node currently has.
@@ -32,7 +34,8 @@ func (w *Monitor) Later(name string) *Later {
 	if len(periods) == 0 {
 		return nil
 	}
-	// A stopped node has no models loaded, so default to the models of the last period.
+	// Decide which kinds of models to compare. A stopped node has no models loaded, so the default
+	// is the kinds that were evaluated most recently.
 	wanted := periods[len(periods)-1].models()
 	if m := w.served(name); m != nil {
 		wanted = models{w.Evaluator.PersonalModel(m) != nil, w.Evaluator.LocalModel(m) != nil}

@@ -1,13 +1,13 @@
-// Package livemetrics computes daily metrics for the models that a node serves. It uses feedback
-// and imported rows that arrived after the models, so no model was trained or selected on those
-// rows. It also checks those rows, and prediction requests, for drift from the release's training
-// data.
+// Package livemetrics computes daily metrics for the models that a node serves. It evaluates each
+// model on the feedback and imported rows that arrived after the model did, so the model was not
+// trained or selected on those rows. It also checks new rows and prediction requests for drift from
+// the release's training data.
 //
 //	w := livemetrics.Open(dir, box, deps)
 //	go w.Run(ctx)
 //	w.Flush(release) // before a model replaces the one in use
 //
-// It saves only sums and fractions, never values from the data.
+// The package saves only sums and fractions, never values from the data.
 package livemetrics
 
 import (
@@ -40,8 +40,8 @@ const (
 	requestPollInterval = 30 * time.Second
 	day                 = 24 * time.Hour
 	retentionDays       = 90
-	// flushTimeout is the maximum time for which a model change waits for pending rows to be
-	// evaluated.
+	// flushTimeout limits how long Flush spends evaluating new rows, and so how long it can delay
+	// the replacement of a model.
 	flushTimeout = 10 * time.Second
 )
 
@@ -59,7 +59,9 @@ type Monitor struct {
 	file      sealedfile.File
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the most recent Refresh
 
-	measuring sync.Mutex // held while rows are read; acquire before mu; guards states
+	// measuring is held while rows are read and evaluated. It also guards the states map. Code that
+	// needs both locks must lock measuring before mu.
+	measuring sync.Mutex
 	states    map[string]*modelState
 
 	mu      sync.Mutex // guards the fields below
@@ -75,7 +77,7 @@ type modelState struct {
 	notBefore time.Time // earliest time at which new rows trigger an evaluation
 
 	reference        reference
-	requestsCompared time.Time // when requests were last compared
+	requestsCompared time.Time // when prediction requests were last checked for drift
 }
 
 // Open returns a Monitor and loads the saved results from dir.
@@ -102,7 +104,9 @@ func (w *Monitor) Run(ctx context.Context) {
 	}
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
-	for name := range w.states { // save today's results, so the status shows them after shutdown
+	// The node is shutting down. Finalise today's scores so that they are saved, and the node's
+	// status can show them while the node is stopped.
+	for name := range w.states {
 		w.updateHistory(name, (*history).closeOpen)
 	}
 	w.mu.Lock()
@@ -112,8 +116,8 @@ func (w *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// Refresh evaluates the models whose rows have changed. It skips a model that is backing off after
-// a slow evaluation.
+// Refresh evaluates each served model whose table has changed. To limit CPU usage, a model whose
+// last evaluation was slow is skipped for a while.
 func (w *Monitor) Refresh(ctx context.Context) {
 	if w.Server == nil || !w.measuring.TryLock() {
 		return
@@ -133,7 +137,9 @@ func (w *Monitor) refresh(ctx context.Context, name string) {
 	l, rows := w.stateOf(name), w.Evaluator.TableVersion(name)
 	start, today := time.Now(), dayOf(w.Now())
 	if from := l.reference.from; from != nil && from.Err() != nil {
-		l.reference = reference{} // the reference may contain values from deleted rows
+		// Rows have been removed from the table. Discard the cached column distributions, because
+		// they may contain values from those rows.
+		l.reference = reference{}
 	}
 	changed := l.rows != rows || !l.day.Equal(today)
 	requested := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
@@ -161,7 +167,8 @@ func (w *Monitor) logFailure(ctx context.Context, name string, err error) {
 	}
 }
 
-// freeDuration is how long an evaluation may take without causing a backoff.
+// freeDuration is how long an evaluation may take without delaying the next one. Any time beyond
+// that is multiplied by acceptance.RestFactor to give the delay.
 const freeDuration = 50 * time.Millisecond
 
 func dayOf(t time.Time) time.Time { return t.UTC().Truncate(day) }
@@ -173,9 +180,9 @@ func (w *Monitor) stateOf(name string) *modelState {
 	return w.states[name]
 }
 
-// Flush evaluates the models in use on the rows that have arrived so far, and ensures that no later
-// model is evaluated on those rows. Call it before a release is served, and before the release's
-// personal or local model is replaced.
+// Flush evaluates the models in use on the rows that have arrived so far. Those rows are then never
+// used to evaluate a later model, which may have been trained on them. Call Flush before a new
+// release is served, and before a release's personal or local model is replaced.
 func (w *Monitor) Flush(release *model.Model) {
 	if interrupt := w.interrupt.Load(); interrupt != nil {
 		(*interrupt)()
@@ -186,7 +193,8 @@ func (w *Monitor) Flush(release *model.Model) {
 	lowpriority.Run(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 		defer cancel()
-		// Skip external models: their trainer could hang and block a rollback.
+		// Do not evaluate an external model here. Its predictions come from a separate trainer
+		// program, which could hang and so block a rollback.
 		if used, _ := w.Server.Model(release.Name); used != nil && used.External == nil {
 			w.update(ctx, release.Name)
 		}
@@ -198,8 +206,8 @@ func (w *Monitor) Flush(release *model.Model) {
 	})
 }
 
-// lastArrival returns the mark of the last row in the model's table. If the table cannot be read,
-// it returns a mark for the current time.
+// lastArrival returns the position, in order of arrival, of the newest row in the model's table. If
+// the table cannot be read, it returns the position that corresponds to the current time.
 func (w *Monitor) lastArrival(m *model.Model) examples.Mark {
 	if rows, _, err := w.rowsFor(m); err == nil {
 		defer rows.Close()
@@ -221,7 +229,8 @@ func (w *Monitor) rowsFor(m *model.Model) (*examples.Reader, []store.Import, err
 	return rows, table.List(), err
 }
 
-// update evaluates the rows after a model's mark, and retries if an erasure interrupts it.
+// update evaluates a model on the rows that have not been evaluated yet. It retries if an erasure
+// interrupts the evaluation.
 func (w *Monitor) update(ctx context.Context, name string) {
 	var err error
 	for range examples.MaxErasureRetries {
@@ -239,7 +248,8 @@ func (w *Monitor) update(ctx context.Context, name string) {
 	w.logFailure(ctx, name, err)
 }
 
-// measureNew evaluates new rows one day at a time, and advances the mark after each completed day.
+// measureNew evaluates a model on new rows, one day of arrivals at a time. After each completed
+// day, it records its progress in history.Mark.
 func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	m, version := w.Server.Model(name)
 	if m == nil {
@@ -250,7 +260,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		return err
 	}
 	defer rows.Close()
-	// Watch lets cancellation interrupt text encoding, so that a rollback is not delayed.
+	// Reading rows may run a slow text encoder. Watch stops the encoder when ctx is cancelled, so
+	// that it cannot delay the rollback of a release.
 	_, stop := rows.Watch(ctx)
 	defer stop()
 	last, err := rows.LastArrival()
@@ -274,7 +285,9 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	}
 	h.setMetric(g.labelTask.Figures()[0])
 	h.syncImports(imports)
-	if h.open != nil && h.open.models() != g.models() { // an erasure removed one of the models
+	// The set of models has changed since today's rows were scored, because an erasure destroyed
+	// the personal or local model. Finalise those scores, since they cannot be recomputed.
+	if h.open != nil && h.open.models() != g.models() {
 		h.closeOpen()
 	}
 	h.expire(now, last)
@@ -288,8 +301,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		// End the period at the last stored row: an import in progress may still add rows for this
-		// day.
+		// The scores cover rows only up to the last one stored, even if day d is over. An import
+		// that is in progress may still add rows for that day, and those must be evaluated later.
 		h.open = &p
 		h.openEnd = slices.MinFunc([]examples.Mark{last, examples.EndOf(d.Add(day))},
 			examples.Mark.Compare)
@@ -297,7 +310,9 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 			h.closeOpen()
 		}
 		h.addPoint()
-		if d.Before(today) && p.Shared.Rows > 0 { // save progress in case the next day is interrupted
+		// Save the results after each past day, in case the evaluation of the next day is
+		// interrupted.
+		if d.Before(today) && p.Shared.Rows > 0 {
 			w.replace(name, h)
 		}
 	}
@@ -313,8 +328,8 @@ func (w *Monitor) historyOf(name string) (h history, known bool) {
 	return h, known
 }
 
-// replace stores an updated copy of a model's history. It preserves the effect of any concurrent
-// call to Withhold.
+// replace stores h as the model's history. Withhold may have been called since h was copied from
+// the stored history, so replace applies the stored Withheld version to h first.
 func (w *Monitor) replace(name string, h history) {
 	w.updateHistory(name, func(old *history) {
 		h.withhold(old.Withheld)
@@ -322,8 +337,9 @@ func (w *Monitor) replace(name string, h history) {
 	})
 }
 
-// updateHistory modifies a model's history with the given callback, and saves the history if its
-// saveKey has changed. If saving fails, the node resumes from the previous mark after a restart.
+// updateHistory modifies a model's history with the given callback. It writes the history to disk
+// if the result of saveKey has changed. If the write fails, the node continues from the last saved
+// position after a restart.
 func (w *Monitor) updateHistory(name string, how func(*history)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -337,7 +353,7 @@ func (w *Monitor) updateHistory(name string, how func(*history)) {
 	}
 }
 
-// save writes the file. The caller holds mu.
+// save writes the histories of all models to disk. The caller must hold w.mu.
 func (w *Monitor) save() {
 	w.unsaved = false
 	if err := w.file.WriteJSON(w.byModel); err != nil {

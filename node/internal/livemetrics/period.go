@@ -25,13 +25,14 @@ type Period struct {
 	Day     time.Time         `json:"day"` // start of the day in UTC
 	Release uint64            `json:"release"`
 	Shared  livequality.Score `json:"shared"`
-	// Personal and Local cover the same rows as Shared. Each is empty if the node had no such
-	// model.
+	// Personal and Local are the scores of the personal and the local model, on the same rows as
+	// Shared. Each is empty if the node had no such model.
 	Personal livequality.Score `json:"personal,omitzero"`
 	Local    livequality.Score `json:"alone,omitzero"`
 }
 
-// models records which models a period covers in addition to the federated model.
+// models records whether a personal model and a local model are evaluated in addition to the
+// federated model.
 type models struct{ personal, local bool }
 
 func (p Period) models() models { return models{p.Personal.Rows > 0, p.Local.Rows > 0} }
@@ -52,8 +53,8 @@ type scorer struct {
 	version   uint64
 	labelTask task.Task
 	predictor *checkedPredictor
-	personal  *personal.Model // may be nil
-	local     *model.Model    // may be nil
+	personal  *personal.Model // nil if the node has no personal model
+	local     *model.Model    // nil if the node has no local model
 	pause     func()
 }
 
@@ -83,7 +84,8 @@ func (c *checkedPredictor) Predict(x, outputs []float32) {
 	}
 }
 
-// measure evaluates the models on the rows of day d that arrived after the given mark.
+// measure evaluates the models on the rows that arrived on day d. It skips the rows up to the
+// position given by the after argument.
 func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {

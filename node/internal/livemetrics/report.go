@@ -10,17 +10,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// point is a score that may be sent to the coordinators. Points never share rows, so differences
-// between them reveal nothing about individual rows.
+// point is one value of a live metric that may be sent to the coordinators. No row contributes to
+// more than one point, so subtracting two points reveals nothing about individual rows.
 type point struct {
 	Day     time.Time         `json:"day"` // day on which the point's last row arrived
 	Score   livequality.Score `json:"score"`
 	Release uint64            `json:"release"` // release served on that day
 }
 
-// pendingWith returns h.Pending with the score of period p added. A period that does not contribute
-// to the metric, such as a day with only one class, is not added. Its rows therefore do not count
-// towards livequality.MinRows.
+// pendingWith returns h.Pending, the accumulated score that has not been reported yet, with the
+// score of period p added. It omits p if the metrics of p's release are withheld. It also omits p
+// if the metric is undefined on p's rows, for example because they all have the same class. Omitted
+// rows do not count towards livequality.MinRows, the minimum number of rows for a report.
 func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
 		return h.Pending
@@ -43,8 +44,9 @@ func (h *history) withhold(version uint64) {
 	}
 }
 
-// addPoint adds a reportable score to Points, computed from the rows that no earlier point covers.
-// It does nothing if there are too few such rows, or if their day already has a point.
+// addPoint appends a new score to h.Points, the list of scores for the coordinators. The score
+// covers the rows that no earlier score in the list has covered. addPoint does nothing if there are
+// too few such rows, or if a score was already added for the same day.
 func (h *history) addPoint() {
 	next := h.Pending
 	if h.open != nil {

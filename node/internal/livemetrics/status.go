@@ -34,8 +34,8 @@ type Day struct {
 	Personal *float64 `json:"personal,omitempty"`
 }
 
-// Reports returns a report for each model that has results, sorted by name. A running node lists
-// only the models that it serves.
+// Reports returns a report for each model that has results, sorted by name. If the node is running,
+// only the models that it currently serves are included.
 func (w *Monitor) Reports() (all []Quality) {
 	w.mu.Lock()
 	byModel := maps.Clone(w.byModel)
@@ -99,7 +99,8 @@ func (d Day) String() string {
 }
 
 func (c Columns) lines(model string, all bool) []string {
-	const notable = .05 // minimum fraction of unknown or out-of-range values to display
+	// A column is displayed if at least this fraction of its values is unknown or out of range.
+	const notable = .05
 	noun, verdict := "new row", "no column has drifted"
 	if c.Requests {
 		noun = "prediction input row"

@@ -16,15 +16,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A node's evaluations and statistics are similar from round to round, so two sums over different
-// nodes could reveal them. In all rounds and runs of a job, they are therefore only summed over one
-// fixed set of nodes. The node records that set before the first such sum can be unmasked. It
-// accepts a different set only with proof that the audit log contains a regrouping.
+// A node's evaluations and statistics change little from round to round. If they were included in
+// two sums over different nodes, the difference between the sums could reveal them. Throughout a
+// job, including all of its runs, they are therefore always summed with those of the same nodes.
+// These nodes are called a fixed set. The node records its fixed set before the first such sum can
+// be unmasked. It accepts a different set only with proof from the audit log that an operator has
+// regrouped the job.
 
-// metricsSumID returns the id that is common to all sums of a job's evaluations and statistics
-// under one grouping. A grouping is one assignment of nodes to fixed sets. The ids of different
-// groupings differ only in their last 8 bytes. Tree jobs used fixed groups before groupings were
-// introduced, and those groups count as grouping 1.
+// metricsSumID returns the value of sumID.content for sums of a job's evaluations and statistics.
+// The value depends only on the grouping, which is a number that identifies one assignment of nodes
+// to fixed sets. The values for different groupings differ only in their last 8 bytes. Jobs that
+// train trees used fixed groups before groupings were numbered, and those groups are treated as
+// grouping 1.
 func metricsSumID(grouping uint64) [32]byte {
 	var w canon.Writer
 	w.String("all rounds")
@@ -54,8 +57,9 @@ var errOtherSet = &RepeatedSumError{"the node has already helped to unmask a sum
 	"values for another set of nodes"}
 
 // allowsSum returns an error if the node has already contributed the same values to a sum over
-// different nodes. After the job has been regrouped, it also rejects a new fixed set that claims to
-// be from grouping 1.
+// different nodes, because subtracting the two sums could reveal those values. It also rejects a
+// return to the job's initial fixed sets (grouping 1) if the node has only recorded sets from a
+// later regrouping.
 func (u unmaskHistory) allowsSum(s sumID) error {
 	i := slices.IndexFunc(u.sums, func(o sumID) bool { return o.content == s.content })
 	if i >= 0 && u.sums[i] != s || i < 0 && s.content == metricsSumID(1) && u.hasSet() {
@@ -66,9 +70,9 @@ func (u unmaskHistory) allowsSum(s sumID) error {
 
 func (u unmaskHistory) hasSet() bool { return slices.ContainsFunc(u.sums, sumID.isSet) }
 
-// Grouping returns the grouping (the assignment of nodes to fixed sets) that the node uses for a
-// task, or 0 if the job has no fixed sets. Once the node has a fixed set in a job, Grouping never
-// returns 0 for that job.
+// Grouping returns the number that identifies the assignment of nodes to fixed sets for a task. It
+// returns 0 if the job has no fixed sets. Once the node has recorded a fixed set for a job,
+// Grouping never returns 0 for that job unless it also returns an error.
 func (all *Sessions) Grouping(ctx context.Context, t *choirv1.Task) (uint64, error) {
 	u, err := all.deps.Records.history(t.Key.Job)
 	switch {
@@ -103,8 +107,8 @@ func (all *Sessions) checkRegrouping(ctx context.Context, t *choirv1.Task) error
 	return nil
 }
 
-// pinSet records the fixed set whose sum is about to include the node's evaluations. It returns an
-// error if the node has recorded a different set.
+// pinSet saves the fixed set of nodes with which this node's evaluations are about to be summed. It
+// returns an error if the saved history shows that the node belongs to a different set.
 func (r *Records) pinSet(job string, s sumID) error {
 	u, err := r.history(job)
 	if err != nil || slices.Contains(u.sums, s) {
@@ -138,9 +142,9 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 	return j.set
 }
 
-// withRegroupHint adds a suggestion to regroup the job if a different fixed set could resolve err.
-// An error about the node's weight being too large a fraction of a sum gets no hint, because
-// regrouping does not change weights.
+// withRegroupHint appends advice to run "choir job regroup" to err, if assigning the node to a
+// different fixed set could resolve the error. It adds no advice if the node's weight is too large
+// a fraction of the sum, because regrouping does not change weights.
 func withRegroupHint(err error, job string) error {
 	if errors.Is(err, errOtherSet) || errors.Is(err, secagg.ErrDemand) {
 		return fmt.Errorf("%w; an operator can run choir job regroup %s", err, job)

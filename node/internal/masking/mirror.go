@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/sealedfile"
 )
 
-// isMirrored reports whether a record has a spare copy. Prepared unmask replies have none, because
-// they are secret and losing one costs only one round.
+// isMirrored reports whether the file at path is stored in two copies. A saved unmaskReply has only
+// one copy, because it contains secret shares and losing it affects only one round.
 func (r *Records) isMirrored(path string) bool {
 	return r.durable && !strings.HasSuffix(path, replyFile)
 }
@@ -44,21 +44,23 @@ func (r *Records) loadMirrored(path string) ([]byte, error) {
 	return body, err
 }
 
-// repairAll reads each mirrored record. Reading repairs a missing or damaged copy from the intact
-// one.
+// repairAll reads every file that is stored in two copies. If one copy is missing or damaged,
+// reading restores it from the other.
 func (r *Records) repairAll() {
 	for _, dir := range []string{r.dir, filepath.Join(filepath.Dir(r.dir), sealedfile.SpareDir, Dir)} {
 		entries, _ := os.ReadDir(dir) // the directories do not exist before the first masked job
 		for _, e := range entries {
 			if name := e.Name(); name[0] != '.' && r.isMirrored(name) {
-				_, _ = r.loadMirrored(name) // failures are reported later, by Records.Loss and the job's tasks
+				// Errors can be ignored here. Records.Loss reports a lost file, and the job's tasks
+				// fail when they need the file.
+				_, _ = r.loadMirrored(name)
 			}
 		}
 	}
 }
 
-// Loss returns an error that names a record with no intact copy and explains the fix. It returns
-// nil if no record is lost.
+// Loss returns an error if both copies of one of the files are unusable, and otherwise nil. The
+// error names the file and explains how to recover.
 func (r *Records) Loss() error {
 	if lost := r.lost.Load(); lost != nil {
 		return *lost

@@ -20,8 +20,8 @@ const (
 	peersHint    = "write one line per peer, as printed by `choir node fingerprint` on that peer"
 )
 
-// Fingerprint returns the fingerprint that other nodes list in their peers file to pin the node
-// with this key.
+// Fingerprint returns the fingerprint of a node's public key. Other nodes add this fingerprint to
+// their peers file to mark the node as trusted.
 func Fingerprint(key ed25519.PublicKey) string {
 	return fmt.Sprintf("%x", seal.KeyFingerprint(key))
 }

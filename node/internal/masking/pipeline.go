@@ -14,38 +14,53 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// setupTTL is how long a setup that was prepared in advance (see nextSetup) waits for its task
-// after it has joined a group. After that, the setup expires.
+// setupTTL is how long a key exchange that was prepared for a future round (see nextSetup) waits
+// for that round's task. The time counts from the coordinators' latest response. If no task
+// arrives, the secrets are erased.
 const setupTTL = 10 * time.Minute
 
-// nextSetup prepares a job's next round in advance, while the current round is still running. It
-// performs the first two protocol steps, which exchange keys and secret shares. The secrets stay in
-// the setup's goroutine, which either hands them to one session or erases them.
+// nextSetup is a key exchange for a job's next masked round, performed while the current round is
+// still running. It covers the first two protocol steps, in which a group's members exchange keys
+// and secret shares. The secrets stay in the goroutine that runs the exchange. That goroutine
+// either hands them to the next round's session or erases them.
 type nextSetup struct {
-	key   *choirv1.RoundKey // the attempt being prepared
-	work  [32]byte          // the digest that is signed together with the keys
-	end   context.CancelFunc
-	ready chan groupState // unbuffered
-	done  chan struct{}   // closed once the goroutine holds no secrets
-	err   error           // why no session received the setup; valid once done is closed
+	key *choirv1.RoundKey // the future attempt that the keys are for
+	// work is the result of jobspec.PreparedKeysDigest for that attempt. The node signs it together
+	// with its keys.
+	work [32]byte
+	end  context.CancelFunc
+	// ready passes the result of the key exchange to the session that uses it. It is unbuffered, so
+	// only one goroutine owns the secrets at a time.
+	ready chan groupState
+	// done is closed when the goroutine that runs the key exchange has handed over or erased its
+	// secrets.
+	done chan struct{}
+	// err explains why the key exchange was not handed to a session. It is valid once done is
+	// closed.
+	err error
 
 	validates bool // see Work.Validates
 }
 
-// groupState is the protocol state of a node that has decrypted the shares from its group.
+// groupState is a node's secure aggregation state after it has received and decrypted the secret
+// shares from the other members of its group.
 type groupState struct {
 	node    *secagg.Node
 	sharers secagg.Set
-	set     secagg.Set // the fixed set that the coordinators chose for the evaluation; 0 means none
+	// set is the fixed set of nodes with which this node's evaluation is to be summed, as chosen by
+	// the coordinators. 0 means that there is no such set.
+	set secagg.Set
 }
 
-// announcement is the public information about its update that a node announces to its peers.
+// announcement is what a node publishes about its update during the key exchange: the update's
+// weight, and whether the update includes an evaluation.
 type announcement struct {
 	weight    uint64
 	evaluated bool
 }
 
-// prepareNext starts to prepare the next attempt, if the task names one.
+// prepareNext starts the key exchange for the job's next round in the background, if the current
+// task announces that round.
 func (all *Sessions) prepareNext(w *Work) {
 	t := w.Task
 	if t.Next.GetJob() != t.Key.Job || t.Next.Round != t.Key.Round+1 || w.Withheld ||
@@ -59,8 +74,9 @@ func (all *Sessions) prepareNext(w *Work) {
 	all.spawnSetup(a, func(ctx context.Context) error { return all.runSetup(ctx, a, t.Key, c) })
 }
 
-// startSetup registers the given setup for its job and cancels any earlier one. It returns the
-// function that the setup's goroutine must run.
+// startSetup registers a as the key exchange for its job's next round, and cancels any earlier
+// exchange for that job. It returns a function that performs the exchange, which the caller must
+// run in a new goroutine.
 func (all *Sessions) startSetup(
 	ctx context.Context, a *nextSetup, steps func(context.Context) error,
 ) func() {
@@ -78,10 +94,11 @@ func (all *Sessions) startSetup(
 	}
 }
 
-// isStable reports whether the node is likely to announce the same weight and evaluation status in
-// the next round. If they change after a round was prepared in advance, the node misses that round.
-// isStable then returns false until two consecutive rounds have the same announcement. A node whose
-// rows change constantly therefore misses one round rather than every second round.
+// isStable reports whether it is worth exchanging keys for the job's next round in advance. In that
+// exchange, the node announces its weight and whether it sends an evaluation. If either has changed
+// when the round starts, the node misses the round. After such a miss, isStable returns false until
+// both values are the same in two consecutive rounds. A node whose rows change constantly therefore
+// misses one round rather than every second round.
 func (all *Sessions) isStable(w *Work) (steady bool) {
 	all.locked(func() {
 		job, now := w.Task.Key.Job, announcement{w.Weight, w.Evaluated}
@@ -97,14 +114,17 @@ func (all *Sessions) isStable(w *Work) (steady bool) {
 
 func (all *Sessions) recordChange(w *Work) {
 	all.locked(func() {
-		if len(all.changed) >= maxSessions { // most entries belong to finished jobs
+		// Keep the map from growing without limit. Clearing it loses little, because most of its
+		// jobs have finished by now.
+		if len(all.changed) >= maxSessions {
 			clear(all.changed)
 		}
 		all.changed[w.Task.Key.Job] = announcement{w.Weight, w.Evaluated}
 	})
 }
 
-// drop cancels a setup, unless a task has claimed it.
+// drop cancels a key exchange that was started for a future round. It does nothing if Claim has
+// already assigned the exchange to a task.
 func (all *Sessions) drop(a *nextSetup) {
 	all.locked(func() {
 		if all.setups[a.key.Job] == a {
@@ -114,12 +134,13 @@ func (all *Sessions) drop(a *nextSetup) {
 	})
 }
 
-// runSetup joins a group for the next round while the current attempt runs, and then waits for a
-// session to adopt the result.
+// runSetup exchanges keys and secret shares for the next round while the current attempt is still
+// running. It then waits until the next round's session takes the result.
 func (all *Sessions) runSetup(
 	ctx context.Context, a *nextSetup, during *choirv1.RoundKey, c secagg.Config,
 ) error {
-	// The timer starts only after the first response, because the current round may take hours.
+	// This timer cancels the key exchange if it stays unused. It is effectively disabled until the
+	// coordinators first respond, because the current round may take hours.
 	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) })
 	defer expiry.Stop()
 	step := choirv1.Step_STEP_KEYS
@@ -139,8 +160,8 @@ func (all *Sessions) runSetup(
 		}
 		return reply, nil
 	})
-	// A fault can be reported at once: peers' shares arrive only after the prepared round has
-	// started.
+	// A secagg.Fault means that a peer violated the protocol. The node can decline the next round
+	// right away, because peers' shares arrive only after that round has started.
 	if _, isFault := errors.AsType[*secagg.Fault](err); isFault {
 		all.report(a.key, err)
 		return errReported
@@ -157,13 +178,15 @@ func (all *Sessions) runSetup(
 	}
 }
 
-// Claim matches a task with the setup that the node prepared in advance. Call it for each task
-// before working on it.
+// Claim checks whether the node has already exchanged keys for a task, during the job's previous
+// round. Call it for each task before working on the task.
 //
-// If the task uses the prepared groups, Claim clears t.Grouped, because the node has not done the
-// task yet. The session that Begin starts then adopts the setup. If the job's setup does not match
-// the task, Claim erases the setup. The returned function erases a matching setup that no session
-// has adopted.
+// If the task uses that key exchange, Claim reserves the exchange for the session that Begin starts
+// next. It also clears t.Grouped, which would otherwise mean that the node may only resend a stored
+// payload. If the job's prepared exchange does not match the task, Claim erases its secrets.
+//
+// Call the returned function after working on the task. It erases the secrets of a reserved
+// exchange if no session was started.
 func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	var a *nextSetup
 	all.locked(func() {
@@ -186,7 +209,8 @@ func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	}
 }
 
-// adopt completes the keys and shares steps by using the setup that was prepared for the session.
+// adopt takes over the keys and secret shares that were exchanged in advance for this round. The
+// session then continues with masking its update, without a key exchange of its own.
 func (s *session) adopt(ctx context.Context, w *Work) (j groupState, err error) {
 	if err := s.enter(ctx, choirv1.Step_STEP_SHARES); err != nil {
 		return j, err

@@ -7,15 +7,15 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// errNoProbe is returned when a session that was resumed after a restart is probed. The saved
-// unmask reply lacks the vector layout that a probe needs.
+// errNoProbe is returned if the coordinators request a probe (see session.probe) after the node has
+// restarted. A probe needs the layout of the update's vector, which is not saved across a restart.
 var errNoProbe = &Refusal{errors.New("the node has restarted, so it cannot participate in the " +
 	"check for faulty masks")}
 
-// probe masks a vector of zeros after the group's sum has failed its check, so that the
-// coordinators can find a faulty node. It is the last step of a session, so a coordinator gets at
-// most one probe per masked update. The bytes argument is the memory that the update used, which is
-// more than the probe needs.
+// probe sends the coordinators a masked vector of zeros. They request this from a group whose sum
+// has failed verification, in order to find the faulty node. The session ends afterwards, so a
+// coordinator gets at most one such vector per masked update. The bytes argument is the memory that
+// the update used, which serves as an upper bound for the probe's memory.
 func (s *session) probe(ctx context.Context, node *secagg.Node, bytes int64) error {
 	s.all.locked(func() { s.held = bytes })
 	zeros, err := node.MaskZeros()

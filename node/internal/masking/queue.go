@@ -7,14 +7,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Sessions queue two kinds of work for the node: updates to upload, and declines to send with the
-// next poll.
+// Sessions keep two queues for the node. One holds masked updates to upload. The other holds
+// declines, which are messages that tell the coordinators that the node has left an attempt.
+// Declines are sent with the next poll.
 
-// OnPending registers cancel to be called when an upload or a decline is queued. It replaces the
-// previously registered function.
+// OnPending sets the function to call when a masked update is queued for upload or a message is
+// queued by Decline. The node passes a function that cancels its current poll, so that it handles
+// the queued work immediately. The function replaces any earlier one.
 func (all *Sessions) OnPending(cancel func()) { all.locked(func() { all.wake = cancel }) }
 
-// AddUpload queues a task whose masked payload is in the spool.
+// AddUpload queues a task for upload. The task's masked payload must already be saved in the
+// outbox's spool.
 func (all *Sessions) AddUpload(t *choirv1.Task) {
 	all.locked(func() {
 		others := slices.DeleteFunc(all.waiting,
@@ -61,7 +64,8 @@ func (all *Sessions) Uploaded(t *choirv1.Task) {
 	})
 }
 
-// Decline queues a decline for the next poll.
+// Decline queues a message that tells the coordinators that the node has left an attempt. The
+// message is sent with the next poll.
 func (all *Sessions) Decline(d *choirv1.Decline) {
 	all.locked(func() {
 		all.declines = append(all.declines[max(0, len(all.declines)-maxSessions+1):], d)
@@ -69,13 +73,14 @@ func (all *Sessions) Decline(d *choirv1.Decline) {
 	})
 }
 
-// Declines returns the declines that no coordinator has acknowledged yet.
+// Declines returns the messages queued by Decline that no coordinator has acknowledged yet.
 func (all *Sessions) Declines() (declines []*choirv1.Decline) {
 	all.locked(func() { declines = slices.Clone(all.declines) })
 	return declines
 }
 
-// AckDeclines removes the declines that were sent with a successful poll.
+// AckDeclines removes the given messages from the queue that Decline fills. Call it after the poll
+// that carried them has succeeded.
 func (all *Sessions) AckDeclines(sent []*choirv1.Decline) {
 	all.locked(func() {
 		all.declines = slices.DeleteFunc(all.declines,

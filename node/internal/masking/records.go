@@ -22,16 +22,17 @@ import (
 // Dir is the subdirectory of a node's directory that holds the Records.
 const Dir = "masks"
 
-// File name suffixes of each job's two files.
+// Each job has up to two files, with these suffixes. usedFile holds the job's unmaskHistory, and
+// replyFile holds the unmaskReply of its current round.
 const (
 	usedFile  = ".used"
 	replyFile = ".answer"
 )
 
-// Records stores a node's persistent state of masked rounds. For each job, it keeps a permanent
-// history of the sums that the node has helped to unmask, and it keeps the prepared unmask reply
-// until that round ends. All files are encrypted. Records is safe for concurrent use with different
-// jobs.
+// Records stores the secure aggregation state that must survive a restart of the node. For each
+// job, it keeps a permanent history of the sums that the node has helped to unmask. Until a round
+// ends, it also keeps the secret shares that the node will reveal to unmask that round's sum. All
+// files are encrypted. Records is safe for concurrent use with different jobs.
 type Records struct {
 	dir     string
 	box     *seal.Box
@@ -39,10 +40,10 @@ type Records struct {
 	write   func(sealedfile.File, []byte) error
 	exists  atomic.Bool
 
-	weightsMu sync.Mutex // guards the file of public weights
+	weightsMu sync.Mutex // guards weightsFile
 	durable   bool
-	mirrorMu  sync.Mutex            // held while a mirrored file is read or written
-	lost      atomic.Pointer[error] // error for the first record with no intact copy
+	mirrorMu  sync.Mutex            // held while reading or writing a file that has two copies
+	lost      atomic.Pointer[error] // error for the first file found to have no intact copy
 }
 
 // OpenRecords opens the records in a node's directory without creating any files. If durable is
@@ -61,7 +62,8 @@ func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Reco
 	}
 	r.exists.Store(true)
 	for _, e := range entries {
-		if err == nil && strings.HasPrefix(e.Name(), ".") { // a partial file left by a crash
+		// A name that starts with a dot is a temporary file left by a crash. Destroy it.
+		if err == nil && strings.HasPrefix(e.Name(), ".") {
 			err = shred.File(filepath.Join(r.dir, e.Name()))
 		}
 	}
@@ -113,7 +115,9 @@ func (r *Records) load(path string) ([]byte, error) {
 
 // sumID identifies a sum by the values that were added and the nodes that contributed them.
 type sumID struct {
-	content   [32]byte // equal for sums of the same values; zero if the values never repeat
+	// content is equal for two sums that add up the same values. It is zero if nodes never send
+	// those values a second time.
+	content   [32]byte
 	survivors [32]byte // digest of the contributing nodes' public keys
 }
 
@@ -128,22 +132,25 @@ func readSum(r *canon.Reader) (s sumID) {
 	return s
 }
 
-// maxSums limits the number of sums that a node remembers per job. Only sums whose values could be
-// requested again are remembered. The limit is safe because honest coordinators repeat only recent
-// sums, and malicious ones could simply submit a new job instead.
+// maxSums limits the number of sums in a job's unmaskHistory, which stops coordinators from
+// obtaining two sums of the same values. A sum is recorded only if its values could be requested
+// again. Dropping old sums is safe: honest coordinators repeat only recent sums, and malicious ones
+// could bypass the history anyway by submitting a new job.
 const maxSums = 256
 
 // unmaskHistory records the sums that a node has helped to unmask in a job.
 type unmaskHistory struct {
-	round uint64   // the latest unmasked round
-	reply [32]byte // digest of the node's unmask reply in that round; zero if there was no round
-	model []byte   // the model that was trained in that round
-	sums  []sumID  // oldest first
+	round uint64 // the latest unmasked round
+	// reply is the digest of the unmaskReply that the node sent in that round. It is zero if the
+	// node has not helped to unmask any round.
+	reply [32]byte
+	model []byte  // blob id of the model from which that round started
+	sums  []sumID // sums whose values could be requested again, oldest first
 }
 
-// RepeatedSumError is returned for a round that would give the coordinators a second sum, which
-// they could subtract from an earlier one to isolate a node. Its text is safe to send to the
-// coordinators.
+// RepeatedSumError is returned if a round would let the coordinators unmask a second sum of the
+// same values. They could subtract one sum from the other to isolate a node's contribution. The
+// error's text is safe to send to the coordinators.
 type RepeatedSumError struct{ text string }
 
 func (e *RepeatedSumError) Error() string { return e.text }
@@ -198,8 +205,9 @@ func (u unmaskHistory) allows(round uint64, s sumID) error {
 	return u.allowsSum(s)
 }
 
-// with returns the history with s added, unless the values in s can never be summed again. If the
-// history is full, it drops the oldest sum, but never a sum over a fixed set.
+// with returns the history with the sum s added. It does not add s if nodes never send the same
+// values again. If the history is full, the oldest sum is dropped, except that sums over a fixed
+// set of nodes are always kept.
 func (u unmaskHistory) with(s sumID) unmaskHistory {
 	if s.content == [32]byte{} || slices.Contains(u.sums, s) {
 		return u
@@ -212,11 +220,13 @@ func (u unmaskHistory) with(s sumID) unmaskHistory {
 	return u
 }
 
-// errNotRecorded is returned if the history could not be written. A retry may succeed.
+// errNotRecorded is returned if a job's unmaskHistory could not be written to disk. A retry may
+// succeed.
 var errNotRecorded = errors.New("cannot record the round as unmasked")
 
-// markUnmasked records that an unmask reply is about to be sent. It is idempotent, so the same
-// reply may be sent again.
+// markUnmasked adds a round to the job's history of unmasked rounds. Call it before sending the
+// secret shares that unmask the round's sum. It succeeds if called again with the same reply, so
+// the node may resend that reply.
 func (r *Records) markUnmasked(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	digest := sha256.Sum256(a.encode())

@@ -18,22 +18,31 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Work is a task that the node has computed, and whose update is still in memory.
+// Work holds a task whose update the node has computed but not masked yet, along with what a
+// session needs to mask it.
 type Work struct {
-	Task       *choirv1.Task
-	Declared   jobspec.Declared // the settings that the task's job declares
-	Recipients []string         // the task's verified epoch keys
-	Owner      secagg.Demand    // the node owner's requirements for the group
+	Task     *choirv1.Task
+	Declared jobspec.Declared // the settings of the task's job
+	// Recipients holds the coordinators' verified epoch keys, to which the node encrypts the secret
+	// shares that it reveals.
+	Recipients []string
+	Owner      secagg.Demand // the node owner's requirements for the group
 	// MaxShare is the node owner's limit on the node's fraction of the sum's total weight. 0 means
 	// no limit.
 	MaxShare  float64
 	Weight    uint64
 	Evaluated bool
-	Withheld  bool   // the evaluations were cleared for this round only
-	Validates bool   // the node has evaluations to contribute to a fixed set
+	// Withheld is true if the evaluations were removed from this update, because an earlier round
+	// may already have unmasked a sum that includes them. This affects only the current round.
+	Withheld bool
+	// Validates is true if the node has validation rows, and so can contribute evaluations to the
+	// sum over its fixed set of nodes.
+	Validates bool
 	Grouping  uint64 // see Sessions.Grouping
 	Bytes     int64  // memory used by the update and its payload
-	Rows      Rows   // nil if erasing rows does not invalidate the update
+	// Rows reports whether the rows behind the update have been erased. It is nil if an erasure
+	// does not invalidate the update.
+	Rows Rows
 	// Mask masks the update and saves the payload. It is called at most once. Its last argument is
 	// the fixed set of nodes for the evaluation, or 0 if there is none.
 	Mask func(n *secagg.Node, sharers, set secagg.Set) error
@@ -72,9 +81,13 @@ type session struct {
 	key    *choirv1.RoundKey
 	end    context.CancelCauseFunc
 	done   chan struct{}
-	masked bool         // the masked payload has been saved in the spool
-	reply  *unmaskReply // set once the survivors are confirmed
-	setup  *nextSetup   // the prepared setup to adopt; nil if the session announces fresh keys
+	masked bool // true once the masked payload has been saved for upload
+	// reply holds the secret shares that the node will reveal. It is nil until the node has
+	// accepted the coordinators' list of survivors.
+	reply *unmaskReply
+	// setup is the key exchange that was performed in advance for this round. It is nil if the
+	// session must exchange keys itself.
+	setup *nextSetup
 
 	// The following fields are written with all.mu held.
 	step             choirv1.Step
@@ -192,8 +205,8 @@ func (all *Sessions) join(
 	return groupState{node, sharers, secagg.Set(boxes.Set)}, nil
 }
 
-// prepare computes and saves the unmask reply for one set of survivors. The node's other secrets
-// are erased.
+// prepare computes and saves the secret shares that the node will reveal to unmask the sum of the
+// given survivors' updates. The node's other secrets are erased.
 func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
 	if len(survivors) != 8 {
 		return &Refusal{fmt.Errorf("the set of survivors has %d bytes; expected 8", len(survivors))}
@@ -207,7 +220,7 @@ func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
 	return s.all.deps.Records.saveReply(s.reply)
 }
 
-// resume continues a session from its saved unmask reply.
+// resume continues a session after a restart, using the secret shares that prepare saved.
 func (s *session) resume(ctx context.Context) error {
 	if err := s.enter(ctx, choirv1.Step_STEP_CONFIRM); err != nil {
 		return err
@@ -215,12 +228,17 @@ func (s *session) resume(ctx context.Context) error {
 	return cmp.Or(s.confirm(ctx), error(errNoProbe))
 }
 
-// writeRetryDelay is the delay before retrying a failed write of a record.
+// writeRetryDelay is the delay before retrying a failed write of a job's unmaskHistory.
 const writeRetryDelay = 5 * time.Second
 
-// confirm signs the set of survivors, and sends the secret shares once enough other members have
-// signed the same set. It keeps retrying if the disk is full, because a round whose values must not
-// be summed twice cannot end without the shares. It returns nil only if the next step is a probe.
+// confirm signs the set of survivors. Once enough other members have signed the same set, it sends
+// the secret shares that unmask their sum.
+//
+// The node must record the round on disk before it sends the shares. If that write fails, for
+// example on a full disk, confirm keeps retrying. Some rounds cannot be repeated, because their
+// values must not be summed twice, and such a round cannot end without the shares.
+//
+// confirm returns nil only if the coordinators then request a probe (see session.probe).
 func (s *session) confirm(ctx context.Context) error {
 	for first := true; ; first = false {
 		err := s.confirmOnce(ctx)
@@ -304,8 +322,9 @@ func StepName(step choirv1.Step) string {
 	return strings.ToLower(strings.TrimPrefix(step.String(), "STEP_"))
 }
 
-// finish cleans up after a session and reports why it ended. It erases the saved unmask reply,
-// unless the node is shutting down and can resume the session later.
+// finish cleans up after a session and reports why it ended. It erases the secret shares that were
+// saved for unmasking. If the node is shutting down, it keeps them on disk so that the session can
+// resume after a restart.
 func (s *session) finish(why error, stopped bool) {
 	all := s.all
 	defer all.locked(func() { delete(all.byJob, s.key.Job) })
@@ -320,12 +339,14 @@ func (s *session) finish(why error, stopped bool) {
 	case why == errCounted:
 		why = nil
 	}
-	if err := all.deps.Records.eraseReply(s.key.Job); err != nil { // Admit retries the erasure
+	// A failure to erase the saved secret shares is only logged, because Admit tries again before
+	// the job's next session.
+	if err := all.deps.Records.eraseReply(s.key.Job); err != nil {
 		all.deps.Log.Error("failed to erase the saved reply of a masked round",
 			"job", s.key.Job, "error", err)
 	}
-	// If a later attempt replaced the session, there is nothing to report, because the node cannot
-	// tell how the earlier attempt ended.
+	// Report the outcome, except in two cases. With errReported, it has been reported already. With
+	// errReplaced, a later attempt has started, and the node cannot tell how this attempt ended.
 	if why != errReplaced && why != errReported {
 		all.report(s.key, why)
 	}
@@ -334,8 +355,8 @@ func (s *session) finish(why error, stopped bool) {
 // errReported ends a session whose outcome has already been reported.
 var errReported = errors.New("the node has declined the attempt")
 
-// report passes the outcome of an attempt to Deps.Ended, and queues a decline for the coordinators
-// if Ended returns one.
+// report passes the outcome of an attempt to Deps.Ended. If Ended returns a message that declines
+// the attempt, report queues it for the coordinators.
 func (all *Sessions) report(key *choirv1.RoundKey, why error) {
 	if d := all.deps.Ended(key, why); d != nil {
 		all.Decline(d)

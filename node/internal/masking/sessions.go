@@ -40,44 +40,56 @@ type Deps struct {
 	Rand    io.Reader
 	Log     *slog.Logger
 	Records *Records
-	// Exchange sends a step's message, and repeats it until the round is over or moves to another
-	// step.
+	// Exchange sends the node's message for one protocol step to the coordinators and returns their
+	// reply. It resends the message until the round is over or has moved to another step.
 	Exchange func(context.Context, *choirv1.ExchangeRequest) (*choirv1.ExchangeReply, error)
-	// Committed verifies an inclusion proof and returns its audit record. It fails unless a
-	// majority of the coordinators have signed a log that contains the record.
+	// Committed verifies a proof that a record is in the audit log, and returns the record. It
+	// fails unless a majority of the coordinators have signed a log that contains the record.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
-	// Step is called at the start of each step, before the session does any work for it. An error
-	// ends the session.
+	// Step is called at the start of each protocol step, before the session does any work for that
+	// step. If it returns an error, the session ends.
 	Step func(*choirv1.RoundKey, choirv1.Step) error
-	// Masked is called during a probe with the masked vector of zeros, before that vector is
-	// signed.
+	// Masked is called when the coordinators search for a faulty node by requesting a masked vector
+	// of zeros. It receives that vector before the node signs it.
 	Masked func([]byte)
-	// Ended is called with the reason why a session ended. The reason is nil if the update is in
-	// the round's sum. Ended returns a decline to send to the coordinators, or nil. It is not
-	// called if Admit or a shutdown ends the session while the update may still be counted.
+	// Ended is called with the reason why a session ended. The reason is nil if the node's update
+	// is in the round's sum. Ended returns a message that tells the coordinators that the node has
+	// left the attempt, or nil to send nothing.
+	//
+	// Ended is not called if a later attempt replaces the session, or if the node shuts down after
+	// masking its update. In both cases the update may still be included in the sum.
 	Ended func(key *choirv1.RoundKey, why error) *choirv1.Decline
 }
 
 // Sessions manages the masked rounds in which a node participates. It is safe for concurrent use,
 // but only one goroutine at a time may call Claim, Admit and Begin.
 type Sessions struct {
-	deps       Deps
-	spawn      func(s *session, steps func(context.Context) error)   // set by Start
-	spawnSetup func(a *nextSetup, steps func(context.Context) error) // set by Start
-	// the setup claimed for the current task
+	deps Deps
+	// spawn runs a session in a new goroutine. Start sets it.
+	spawn func(s *session, steps func(context.Context) error)
+	// spawnSetup runs the key exchange for a future round in a new goroutine. Start sets it.
+	spawnSetup func(a *nextSetup, steps func(context.Context) error)
+	// claimed is the key exchange that was performed in advance for the current task, or nil. Claim
+	// sets it, and Begin passes it to the new session.
 	claimed *nextSetup
-	// signals that a task was added to waiting
+	// uploads wakes AwaitUpload when a task is added to the upload queue.
 	uploads chan struct{}
 
-	mu     sync.Mutex            // guards the fields below, and each session's status fields
-	byJob  map[string]*session   // running sessions
-	setups map[string]*nextSetup // by job: setups that no task has claimed
-	// changed holds the last announcement of each job for which the node has stopped preparing
-	// rounds in advance. See isStable.
-	changed  map[string]announcement
-	waiting  []*choirv1.Task    // tasks whose masked payloads await upload; at most one per job
-	declines []*choirv1.Decline // declines that no coordinator has acknowledged
-	wake     func()             // cancels the current poll
+	mu    sync.Mutex          // guards the fields below, and each session's status fields
+	byJob map[string]*session // running sessions, keyed by job name
+	// setups holds the key exchanges that were started for a future masked round and are not in use
+	// yet, keyed by job name.
+	setups map[string]*nextSetup
+	// changed lists the jobs for which the node has stopped exchanging keys in advance, because its
+	// announced weight or evaluation status changed between rounds. It maps each job name to the
+	// values of the latest round. See isStable.
+	changed map[string]announcement
+	// waiting is the upload queue. It holds the tasks whose masked payloads are ready, at most one
+	// per job.
+	waiting []*choirv1.Task
+	// declines holds the messages queued by Decline that no coordinator has acknowledged yet.
+	declines []*choirv1.Decline
+	wake     func() // cancels the node's current poll; see OnPending
 }
 
 // New returns a Sessions. Call Start before using it.
@@ -86,8 +98,9 @@ func New(deps Deps) *Sessions {
 		setups: map[string]*nextSetup{}, changed: map[string]announcement{}, wake: func() {}}
 }
 
-// Start allows sessions to run until ctx is done or stop is called. stop waits for the sessions to
-// end. Start also resumes the sessions whose unmask replies were saved before a restart.
+// Start allows sessions to run until ctx is done or stop is called. The stop function waits for all
+// sessions to end. Start also resumes any session that had saved its secret shares for unmasking
+// before the node restarted.
 func (all *Sessions) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -131,9 +144,9 @@ func (all *Sessions) locked(f func()) {
 // errReplaced ends a session because its job has started a later attempt.
 var errReplaced = errors.New("a later attempt has started")
 
-// Admit checks that the node may start a session for an attempt, and returns an error if not. It
-// ends the job's previous session and erases that session's unmask reply, which could otherwise be
-// used to unmask a second sum of the same round.
+// Admit returns an error if the node may not start a session for the given attempt. If the job
+// still has a session for an earlier attempt, Admit ends it and erases its saved secret shares.
+// Otherwise those shares could be used to unmask a second sum of the same round.
 func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	var old *session
 	var running int
@@ -171,8 +184,8 @@ type Round struct {
 	Round   uint64 `json:"round"`
 	Attempt uint32 `json:"attempt"`
 	Step    string `json:"step"` // keys, shares, input, confirm, unmask or probe
-	// Among is the number of nodes whose masks cover the update, including this node. It is 0
-	// before the input step, and after a restart.
+	// Among is the number of nodes whose masks hide the update, including this node. It is 0 until
+	// the node has exchanged secret shares with its group, and after a restart.
 	Among int `json:"among,omitempty"`
 	// Threshold is the minimum number of updates that a sum must contain to be unmasked. It is 0 if
 	// Among is 0.

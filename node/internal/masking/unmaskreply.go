@@ -15,21 +15,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// unmaskReply is the only state that a node keeps for a round once it has confirmed the survivors.
-// The node receives two secret shares from each sharer, and must never reveal both. The reply
-// contains only one of the two, so not even a restart can make the node reveal both.
+// unmaskReply holds the secret shares that a node reveals so that the coordinators can unmask a
+// round's sum. Once the node has confirmed the survivors, this is the only state that it keeps for
+// the round.
+//
+// The node receives two secret shares from each sharer. It must never reveal both, because together
+// they help to unmask that sharer's individual update. The reply contains only one share of each
+// pair, so not even a restart can make the node reveal both.
 type unmaskReply struct {
 	key      *choirv1.RoundKey
 	sum      sumID
 	model    []byte   // blob id of the model; set in training rounds
-	to       []string // recipients of the shares
+	to       []string // coordinators' keys to which the shares are encrypted
 	prepared *secagg.Prepared
 }
 
-// sumOf returns the sumID of a group's sum. If the job has fixed sets, all sums of its evaluations
-// and statistics count as sums of the same values. Without fixed sets, each run of a recurring job
-// is treated like a new job. This prevents one absent node from ending a job whose model has not
-// changed between runs.
+// sumOf returns the sumID under which a group's sum is recorded. The node never helps to unmask two
+// sums that have the same sumID.content but different survivors.
+//
+// If the job has fixed sets of nodes, all sums of its evaluations and statistics have the same
+// content. Otherwise, the content differs between the runs of a recurring job. Without that
+// difference, a run whose model is unchanged would look like a repeated sum, and one absent node
+// could end the job.
 func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {
@@ -82,7 +89,9 @@ func decodeReply(b []byte) (a *unmaskReply, err error) {
 	return a, err
 }
 
-// saveReply saves an unmask reply. It returns an error if the history forbids unmasking that sum.
+// saveReply saves the secret shares that the node will reveal to unmask a sum. It returns an error
+// if the node has already helped to unmask this round or a later one, or a sum of the same values
+// over different nodes.
 func (r *Records) saveReply(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	if err == nil {
@@ -99,10 +108,12 @@ func (r *Records) saveReply(a *unmaskReply) error {
 // eraseReply destroys a job's saved unmask reply, if there is one.
 func (r *Records) eraseReply(job string) error { return shred.File(r.path(job, replyFile)) }
 
-// replies returns the saved unmask replies. It destroys damaged replies and reports them in the
-// error. Losing a reply affects at most its own round.
+// replies returns the unmaskReply values that are saved on disk. It destroys any damaged file and
+// reports it in the error. The loss of such a file affects at most the round that it was for.
 func (r *Records) replies() (all []*unmaskReply, damage error) {
-	entries, _ := os.ReadDir(r.dir) // OpenRecords has already read the directory successfully
+	// The error can be ignored, because OpenRecords has already checked that the directory is
+	// readable or absent.
+	entries, _ := os.ReadDir(r.dir)
 	for _, e := range entries {
 		if !strings.HasSuffix(e.Name(), replyFile) {
 			continue

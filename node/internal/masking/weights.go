@@ -15,10 +15,11 @@ const weightsFile = "weights"
 // maxWeights is the maximum number of public weights that a node stores.
 const maxWeights = 256
 
-// WeightKey identifies the rows that a public weight counts.
+// WeightKey identifies the data whose row count a node publishes, coarsely rounded, as its weight.
 type WeightKey struct {
-	Table string `json:"table"` // empty for an external trainer's own data
-	// digest of the job's schema, or the model's name if there is no schema
+	// Table is the table's name. It is empty if an external trainer uses its own data.
+	Table string `json:"table"`
+	// Schema is the digest of the job's schema, or the model's name if the job has no schema.
 	Schema string `json:"schema"`
 }
 
@@ -58,9 +59,9 @@ func (r *Records) Weight(of WeightKey, rows int64) int64 {
 	return nextWeight(r.weights(), of, rows, false)
 }
 
-// weights returns the stored public weights, or nil if the file is damaged. The node then rounds
-// its row counts again. That reveals at most one rounding step, which is too little to justify
-// leaving all jobs.
+// weights returns the rounded row counts that the node has published as its weights, or nil if
+// their file is damaged. In that case the node rounds its row counts from scratch. A weight may
+// then change by one rounding step, which reveals too little to justify declining all jobs.
 func (r *Records) weights() (all []publicWeight) {
 	body, err := r.load(filepath.Join(r.dir, weightsFile))
 	if err != nil || json.Unmarshal(body, &all) != nil {
@@ -69,9 +70,11 @@ func (r *Records) weights() (all []publicWeight) {
 	return all
 }
 
-// nextWeight computes a public weight from the previous weight of the same rows. For a new schema,
-// it reuses an existing weight of the same table if that weight still suits the row count. Without
-// this reuse, each new job could obtain a fresh rounding of the row count.
+// nextWeight returns the rounded row count to publish as the node's weight, given the weights that
+// it has published before. If there is no earlier weight for this schema, nextWeight reuses a
+// weight of the same table that still suits the row count. Otherwise coordinators could learn more
+// about the row count by submitting jobs with new schemas, each of which would be rounded
+// separately.
 func nextWeight(all []publicWeight, of WeightKey, rows int64, atLeast bool) int64 {
 	i := slices.IndexFunc(all, func(p publicWeight) bool { return p.WeightKey == of })
 	if i < 0 {

@@ -29,8 +29,9 @@ func checkShare(sum weight.Sum, bound float64) error {
 		"policy has max_share: %v; the job needs %s", weight.Percent(sum.MaxShare()), bound, hint)}
 }
 
-// sumInSet describes the weights in the sum of the node's fixed set. That sum is unmasked only if
-// all members contribute.
+// sumInSet returns the weights in the sum of evaluations over the node's fixed set, for checking
+// the node's fraction of that sum. The sum is unmasked only if all members of the set contribute,
+// so the result assumes no dropouts.
 func (w *Work) sumInSet(j groupState) weight.Sum {
 	g := j.node.Group()
 	sum := updatecodec.SumOf(g, j.set, w.Weight, w.Task.Job.WeightCap)

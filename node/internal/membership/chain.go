@@ -9,19 +9,21 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// chainEnd verifies a coordinator's chain of rosters and returns the last one. Signatures must link
-// the last roster to one of the following:
+// chainEnd verifies the sequence of rosters in a coordinator's reply, and returns the last roster.
+// An unbroken chain of signatures must connect that roster to one of these starting points:
 //
-//   - the node's current roster (held)
-//   - a later restore of the federation
-//   - a later roster that the node owner's token pins
+//   - the node's current roster (the held argument)
+//   - the signed record of a later restore of the federation from a backup
+//   - a later roster that is identified in the node owner's join token
 //
-// The caller must check the returned roster's certificates. An empty chain yields a roster with
-// version 0.
+// The caller must check the returned roster's certificates. If the reply has no rosters, the result
+// has version 0.
 func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, err error) {
 	trusted, linked := []audit.Roster{held}, true
 	if restored := restoredRoster(held, t); restored.Version > held.Version {
-		restored.Version-- // lets the roster signed by the restored coordinator count as a successor
+		// The chain may start with the restored roster itself. A roster is accepted only if it is
+		// newer than a trusted one, so lower the version of the trusted copy by one.
+		restored.Version--
 		trusted[0] = restored
 	}
 	for _, l := range t.catchUp.Chain {
@@ -41,20 +43,23 @@ func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, 
 	return end, identity.BrokenChain(end.Version, held.Version)
 }
 
-// maxSkipped is the maximum number of trusted rosters that a link in the chain may skip. It bounds
-// the work for a long chain.
+// maxSkipped bounds the work of verifying a long chain of rosters. A roster may be signed by the
+// members of an earlier roster than its direct predecessor. At most this many rosters are searched
+// beyond the predecessor.
 const maxSkipped = 8
 
 func followsAny(link audit.RosterLink, trusted []audit.Roster) bool {
 	return slices.ContainsFunc(trusted[max(0, len(trusted)-1-maxSkipped):], link.Follows)
 }
 
-// restoredRoster returns the roster from the restore record in a coordinator's reply, or a roster
-// with version 0 if there is no valid record. The record may be signed by a root that has since
-// been rotated. However, that root must not be older than the one that certified the node's current
-// roster (held).
+// restoredRoster returns the roster with which the federation was restored from a backup, according
+// to the signed record in a coordinator's reply. The result has version 0 if the reply has no valid
+// record. The root key that signed the record may have been rotated since. However, it must not be
+// older than the root that certified the node's current roster (the held argument).
 func restoredRoster(held audit.Roster, t reply) audit.Roster {
-	record, _ := audit.Decode(t.catchUp.Restored) // most replies have no restore record
+	// The error is ignored, because most federations were never restored from a backup and the
+	// record is then empty.
+	record, _ := audit.Decode(t.catchUp.Restored)
 	restored, ok := record.(*audit.Restored)
 	if !ok || held.Version == 0 {
 		return audit.Roster{}

@@ -23,15 +23,16 @@ import (
 )
 
 // discovery requests rosters and the current time from coordinators that the node may not trust
-// yet. The two depend on each other: the roster determines whose time is trusted, and the time
-// determines whether a roster's certificates are valid.
+// yet. It handles both together because they depend on each other. The roster determines whose time
+// is trusted, and the time determines whether a roster's certificates are valid.
 type discovery struct {
 	id    *identity.Identity
 	deps  Deps
 	token *seal.Token // the last token that the node owner supplied; empty if there is none
 }
 
-// openDiscovery returns a discovery for an identity whose clock is already open.
+// openDiscovery loads the saved join token and returns a discovery. The caller must have called
+// id.OpenClock.
 func openDiscovery(id *identity.Identity, deps Deps) (*discovery, error) {
 	token, err := identity.LoadToken(deps.Dir, deps.Box)
 	return &discovery{id: id, deps: deps, token: token}, err
@@ -40,30 +41,38 @@ func openDiscovery(id *identity.Identity, deps Deps) (*discovery, error) {
 var errUnconfirmedRoster = errors.New("the roster has not been confirmed by a majority of the " +
 	"coordinators that are listed in the node's token")
 
-// reply is one coordinator's response during a search.
+// reply is one coordinator's response to a request for its rosters and its current time.
 type reply struct {
 	address   string
 	peerCerts []*x509.Certificate // from the TLS handshake; nil if there was no handshake
-	who       seal.Identity       // the peer; has no key if the federation never certified the peer
-	roots     seal.Lineage        // the node's roots plus any successors that the peer presented
+	// who identifies the server that responded. Its Key is nil if the server has no certificate
+	// from this federation.
+	who seal.Identity
+	// roots holds the node's root certificates, plus any newer ones that the server proved during
+	// the handshake.
+	roots seal.Lineage
 
-	catchUp    *choirv1.CatchUpReply // nil unless the time in it has a valid signature
-	receivedAt time.Time             // when the reply arrived, by the monotonic clock
+	// catchUp holds the coordinator's rosters and time. It is nil if the request failed or the
+	// signature on the time is invalid.
+	catchUp    *choirv1.CatchUpReply
+	receivedAt time.Time // when the reply arrived, by the monotonic clock
 }
 
-// now returns the coordinator's time.
+// now estimates the coordinator's current time: the time that it reported, plus the time since its
+// reply arrived.
 func (t reply) now() time.Time {
 	return time.UnixMilli(t.catchUp.TimeMs).Add(time.Since(t.receivedAt))
 }
 
-// searchResult summarises what a search found and how much traffic it used.
+// searchResult summarises the outcome of discovery.search and the network traffic that it caused.
 type searchResult struct {
 	reached            bool // at least one TLS handshake took place
 	bytes              int  // approximate network traffic
 	clockMoved         bool
 	rosterErr, timeErr error
-	// mayBeRestored lists the addresses of coordinators outside the roster that report a restore,
-	// or whose version is too old to report one.
+	// mayBeRestored lists the addresses of coordinators that may have restored the federation from
+	// a backup. They are not in the node's roster, and they either report a restore or run a
+	// version that is too old to report one.
 	mayBeRestored []string
 }
 
@@ -107,12 +116,14 @@ func (d *discovery) mayBeRestored(t reply) bool {
 	return t.catchUp == nil || len(t.catchUp.Restored) > 0
 }
 
-// verify adopts the time and any newer roster that the replies prove. It returns further
-// coordinator addresses to query, and whether the search is complete.
+// verify checks the replies received so far. It saves a newer roster and corrects the node's time
+// if the replies justify that. It returns further coordinator addresses to query, and whether the
+// search is complete.
 func (d *discovery) verify(replies []reply, f *searchResult) (more []string, done bool) {
 	held, _ := d.id.Roster.Latest()
-	// The issue times of these certificates are safe to trust, because the same coordinators sign
-	// every log head that the node verifies.
+	// The current time cannot be earlier than the issue time of any certificate in the node's
+	// roster, so use those times as a lower bound for the clock. They are safe to trust, because
+	// the node already relies on the same coordinators to sign the audit log.
 	for _, c := range held.Coordinators {
 		d.id.Clock.RaiseFloor(identity.Issued(c.Chain))
 	}
@@ -135,13 +146,16 @@ func (d *discovery) verify(replies []reply, f *searchResult) (more []string, don
 	return more, (done || timed) && !d.id.Clock.IsSuspect()
 }
 
-// adoptRoster saves the last roster of a chain if its certificates are currently valid.
+// adoptRoster saves next as the node's roster if its certificates are currently valid. The caller
+// must have verified its signatures with chainEnd.
 func (d *discovery) adoptRoster(
 	next audit.Roster, from reply, replies []reply, f *searchResult,
 ) error {
 	at := from.now()
 	if now := d.id.Clock.Now(); d.id.Roster.Version() > 0 && now.After(at) {
-		at = now // a new roster must not set the clock back to make its expired certificates valid
+		// Check the certificates at the later of the node's and the coordinator's time. Otherwise a
+		// coordinator could make an expired roster look valid by reporting an earlier time.
+		at = now
 	}
 	if err := next.Verify(from.roots.Present(), at); err != nil {
 		return identity.ClockError(err, d.id.Clock.Now())
@@ -154,16 +168,18 @@ func (d *discovery) adoptRoster(
 	if err := next.Verify(from.roots.Present(), now); err != nil {
 		return d.id.Clock.ExplainError(err)
 	}
-	if d.id.Roots == nil { // the node is not enrolled yet, and needs only the time
+	// A node that is not enrolled yet has no saved roots. It needs only the time, so it does not
+	// save the roster.
+	if d.id.Roots == nil {
 		return nil
 	}
 	d.id.Roots.Learn(from.peerCerts, now)
 	return d.id.Roster.Advance(next)
 }
 
-// answeredAtMajority reports whether members of a roster responded at a majority of the addresses
-// with which the node enrolled. Without this check, a single coordinator could give a node a roster
-// that lists only itself.
+// answeredAtMajority reports whether members of roster r responded at a majority of the addresses
+// with which the node enrolled. A node that has no roster yet uses this check. Without it, a single
+// coordinator could give the node a roster that lists only that coordinator.
 func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	names := map[string]bool{}
 	for _, t := range replies {
@@ -174,8 +190,9 @@ func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	return len(names) > len(d.id.Addresses)/2
 }
 
-// syncTime corrects the node's clock if it is marked as suspect, using the time that a majority of
-// the roster's coordinators report. It reports whether it set the clock.
+// syncTime sets the node's clock to the time that a majority of the roster's coordinators report.
+// It does so only if the node suspects that its clock is wrong (see Clock.IsSuspect). It reports
+// whether it set the clock.
 func (d *discovery) syncTime(r audit.Roster, replies []reply, f *searchResult) bool {
 	c := d.id.Clock
 	if !c.IsSuspect() || len(r.Coordinators) == 0 {
@@ -228,8 +245,9 @@ func (d *discovery) query(
 	return t
 }
 
-// verifyHandshake verifies a handshake as of the time when its certificates were issued, because
-// the node's own clock may be wrong. Before enrolment, it uses the root pinned by the token.
+// verifyHandshake verifies the certificates of a TLS handshake. It checks them as of the time when
+// they were issued, because the node's own clock may be wrong. A node that is not enrolled yet
+// trusts the root certificate whose fingerprint is in its join token.
 func (d *discovery) verifyHandshake(cs tls.ConnectionState) (reply, error) {
 	t := reply{peerCerts: cs.PeerCertificates}
 	made := func() time.Time { return identity.NewestStart(t.peerCerts) }
@@ -246,8 +264,9 @@ func (d *discovery) verifyHandshake(cs tls.ConnectionState) (reply, error) {
 	return t, err
 }
 
-// majorityTime returns the median of the times on which a majority of a roster agrees. Each
-// coordinator counts once, and only if its certificate is valid at the time that it reports.
+// majorityTime looks for a majority of the roster's coordinators whose clocks roughly agree, and
+// returns the median of their times. Each coordinator counts once. A coordinator is ignored if its
+// certificate is not valid at the time that it reports.
 func majorityTime(r audit.Roster, replies []reply) (time.Time, error) {
 	timeByName := map[string]time.Time{}
 	for _, t := range replies {

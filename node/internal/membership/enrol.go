@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// enrolment holds the state of one attempt to use a token.
+// enrolment holds the state of one attempt to enrol a node with a join token.
 type enrolment struct {
 	id    *identity.Identity
 	token *seal.Token
@@ -80,8 +80,8 @@ func (e *enrolment) syncTime(ctx context.Context, d *discovery) bool {
 	}
 }
 
-// openClock opens the identity's clock and makes the enrolment use it. It returns a discovery that
-// can set that clock.
+// openClock loads the node's corrected clock (identity.Clock) and uses it for the rest of the
+// enrolment. It returns a discovery, which can set that clock from the coordinators' time.
 func (e *enrolment) openClock() (*discovery, error) {
 	if err := e.id.OpenClock(e.deps.Dir, e.deps.Box, e.deps.Now); err != nil {
 		return nil, err
@@ -90,8 +90,9 @@ func (e *enrolment) openClock() (*discovery, error) {
 	return openDiscovery(e.id, e.deps)
 }
 
-// defaultTimeout returns base unchanged. It is used before the node is running, when there are no
-// measurements of the connection by which to scale timeouts.
+// defaultTimeout returns base unchanged. A running node scales its timeouts to the measured speed
+// of its connection. This function is used instead during enrolment, when there are no measurements
+// yet.
 func defaultTimeout(base time.Duration) time.Duration { return base }
 
 // join enrols with a token and saves the result.
@@ -106,7 +107,9 @@ func (e *enrolment) join(ctx context.Context) error {
 	if err := e.enrol(ctx); err != nil {
 		return fmt.Errorf("enrol %s: %w", e.id.Name, err)
 	}
-	if first { // on re-enrolment, keep the saved officers so that the node warns of any change
+	// Save the token's list of privacy officers only on the first enrolment. When the node enrols
+	// again, it keeps the old list so that it can warn if the officers have changed.
+	if first {
 		if err := identity.SaveOfficers(e.deps.Dir, e.deps.Box, e.token.Officers); err != nil {
 			return err
 		}
@@ -221,9 +224,10 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	return nil
 }
 
-// pinned returns the TLS configuration for enrolment. During the handshake, the federation's
-// current root certificate is stored in the present argument. If the node already has a root, the
-// federation's current root must be that root or one of its successors.
+// pinned returns the TLS configuration for enrolment, which trusts the root certificate named in
+// the join token and its successors. During the handshake, the federation's current root
+// certificate is stored in the present argument. If the node was enrolled before, that certificate
+// must also be the node's saved root or one of its successors.
 func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Config {
 	config := seal.PinnedTLS(e.token.Root, e.deps.Now, "h2",
 		func(l seal.Lineage) { present.Store(l.Present()) })

@@ -1,6 +1,7 @@
-// Package membership maintains a node's membership of its federation. Enrol enrols the node. A
-// Member renews the node's certificate, follows roster changes and restores, obtains the time from
-// the coordinators when the machine's clock is wrong, and withdraws the node.
+// Package membership maintains a node's membership of its federation. Enrol enrols the node. After
+// that, a Member renews the node's certificate and keeps its roster up to date, even if the
+// federation is restored from a backup. A Member also obtains the time from the coordinators when
+// the machine's clock is wrong, and can withdraw the node from the federation.
 //
 // Package identity verifies and stores the data that this package receives.
 package membership
@@ -24,7 +25,9 @@ type Deps struct {
 	Box  *seal.Box // encrypts the identity files
 	Log  *slog.Logger
 	Dial rpc.Dialer
-	Now  func() time.Time // the machine's clock for Enrol; the identity's clock for Open
+	// Now returns the current time. Pass the machine's clock to Enrol, and the node's corrected
+	// clock (identity.Clock) to Open.
+	Now  func() time.Time
 	Rand io.Reader
 	// Waiting is called with the reason each time that Enrol is about to retry. If it returns an
 	// error, Enrol stops. If Waiting is nil, Enrol retries only when the coordinators are busy.

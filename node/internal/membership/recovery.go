@@ -11,8 +11,10 @@ import (
 var errNotPinned = errors.New("no coordinator has a root certificate and roster that match the " +
 	"token; check that the coordinators are running, or create a new token")
 
-// recoverTrust restores a lost roster or lost roots to those pinned by the node's token. The token
-// must be new and valid, because an old token may pin coordinators that have since been removed.
+// recoverTrust replaces the node's roster or root certificates if their files are lost. It fetches
+// them from a coordinator and accepts them only if they match the join token. The token must be
+// valid and not previously used by this node, because an old token may name coordinators that have
+// since been removed.
 func (d *discovery) recoverTrust(ctx context.Context, isNew bool) error {
 	if !isNew {
 		return errors.New("the node has already used this token; create a new token")
@@ -22,7 +24,9 @@ func (d *discovery) recoverTrust(ctx context.Context, isNew bool) error {
 		return err
 	}
 	blank := *d.id
-	blank.Roster = nil // otherwise coordinators omit the rosters that the node already has
+	// Query as a node without a roster. Coordinators would otherwise omit all rosters up to the
+	// node's current version.
+	blank.Roster = nil
 	probe := discovery{id: &blank, deps: d.deps, token: d.token}
 	ask := func(ctx context.Context, at string) reply { return probe.query(ctx, at, defaultTimeout) }
 	for t := range transport.InquireAll(ctx, d.token.Addresses, ask) {

@@ -23,21 +23,23 @@ const (
 	expiredRenewRetry = 2 * time.Second
 )
 
-// renewal is the state of renewing the certificate.
+// renewal tracks when the node next renews its certificate.
 type renewal struct {
 	due    time.Time
 	pace   transport.Backoff
 	root   *x509.Certificate
-	warned time.Time // time of the last warning that the root expires soon
+	warned time.Time // when the node last warned that the root certificate expires soon
 }
 
 const (
-	rootExpiryNotice    = 60 * 24 * time.Hour // how early to warn that the root expires
+	// rootExpiryNotice is how long before the root certificate expires the node starts to log
+	// warnings.
+	rootExpiryNotice    = 60 * 24 * time.Hour
 	rootWarningInterval = 24 * time.Hour
 )
 
-// WarnOfRootExpiry warns once a day if the root expires soon: all certificates, including the
-// node's own, become invalid with it.
+// WarnOfRootExpiry logs a warning, at most once a day, if the federation's root certificate expires
+// soon. When it expires, all other certificates become invalid too, including the node's own.
 func (m *Member) WarnOfRootExpiry() {
 	now, root := m.deps.Now(), m.id.Trusted()
 	if root.NotAfter.Sub(now) >= rootExpiryNotice || now.Sub(m.renewal.warned) < rootWarningInterval {
@@ -49,9 +51,9 @@ func (m *Member) WarnOfRootExpiry() {
 		root.NotAfter)
 }
 
-// RenewIfDue renews the certificate if renewal is due or the federation has a new root. It first
-// updates the roster and the time if they may be out of date. The node also calls it after each
-// failed call to a coordinator.
+// RenewIfDue renews the node's certificate if renewal is due or the federation has a new root
+// certificate. Before that, it updates the roster and the time if they may be out of date. For this
+// reason, the node also calls RenewIfDue after each failed request to a coordinator.
 func (m *Member) RenewIfDue(ctx context.Context) {
 	m.catchUpIfDue(ctx)
 	if m.renewal.root == m.id.Trusted() && m.deps.Now().Before(m.renewal.due) {
@@ -67,9 +69,10 @@ func renewDue(leaf *x509.Certificate) time.Time {
 	return leaf.NotBefore.Add(leaf.NotAfter.Sub(leaf.NotBefore) / 2)
 }
 
-// renew gets a new certificate for the same key if the old one is due or expired, or at once if the
-// federation has a new root. It returns when to call it again. If renewal fails, the node works
-// until its certificate expires.
+// renew requests a new certificate for the node's existing key. It does nothing if the current
+// certificate is valid, is not yet due for renewal, and was issued under the federation's current
+// root. It returns the time at which it should be called again. If renewal fails, the node keeps
+// working until its certificate expires.
 func (m *Member) renew(ctx context.Context) (again time.Time) {
 	leaf, now := m.client.Leaf(), m.deps.Now()
 	if due := renewDue(leaf); now.Before(due) && !now.Before(leaf.NotBefore) &&

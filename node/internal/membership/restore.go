@@ -8,15 +8,20 @@ import (
 	"choir.example/node/internal/transport"
 )
 
-// If a federation loses all of its coordinators, a new coordinator restores it from a backup. No
-// roster signed by the old coordinators lists the new one, so the root signs a restore record
-// instead.
+// If a federation loses all of its coordinators, a new coordinator restores it from a backup. Nodes
+// normally accept a new coordinator only in a roster that the old coordinators have signed, which
+// is then impossible. Instead, they accept a restore record that is signed with the federation's
+// root key.
 
-// findRestored asks coordinators outside the roster for a restore record signed by the root. This
-// is needed for coordinators that use protocol version 2, which have no chain of rosters.
+// findRestored checks whether the federation was restored from a backup. It asks the coordinators
+// at the given addresses for a restore record signed with the root key, and accepts a valid record.
+// This separate request is needed for coordinators that use protocol version 2, which do not send a
+// chain of rosters.
 func (m *Member) findRestored(ctx context.Context, addresses []string) {
 	ask := func(ctx context.Context, address string) transport.Restoration {
-		answer, _ := m.client.RestorationAt(ctx, address, 0) // on error, the response has no record
+		// The error can be ignored. A failed request returns an empty record, which the loop below
+		// skips.
+		answer, _ := m.client.RestorationAt(ctx, address, 0)
 		return answer
 	}
 	for answer := range transport.InquireAll(ctx, addresses, ask) {
@@ -25,7 +30,9 @@ func (m *Member) findRestored(ctx context.Context, addresses []string) {
 		}
 		err := m.id.Roster.Restore(answer.Record, answer.By, m.id, m.deps.Now())
 		if later, ok := errors.AsType[*identity.LaterRestoreError](err); ok {
-			// Report the conflict to the coordinator, so that the operator sees it.
+			// The node has already accepted a restore by another coordinator, and that restore is
+			// at least as recent. Send its number to this coordinator, so that the operator sees
+			// the conflict.
 			_, _ = m.client.RestorationAt(ctx, answer.Address, later.Followed)
 		}
 		if err != nil {

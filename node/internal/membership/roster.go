@@ -18,14 +18,15 @@ import (
 // Coordinators need to send only newer rosters.
 func (m *Member) KnownRoster() uint64 { return max(m.id.Roster.Version(), m.declinedRoster) }
 
-// Err returns the reason why the node cannot verify releases, or nil if it can. It is safe for
-// concurrent use.
+// Err returns the reason why the node rejected the coordinators' latest roster, or nil if it did
+// not. Without that roster, the node cannot verify releases. Err is safe for concurrent use.
 func (m *Member) Err() *refusal.Error {
 	return m.refusal.Load()
 }
 
-// IsStranded reports whether the node has rejected the latest roster and has encountered
-// coordinators that are not in its own roster.
+// IsStranded reports whether the node may be cut off from its federation. That is the case if it
+// has rejected the latest roster and has also reached a coordinator that its own roster does not
+// list.
 func (m *Member) IsStranded() bool { return m.Err() != nil && m.id.Roster.SawUnlisted.Load() }
 
 // UpdateRoster adopts a newer roster from a poll response. If the roster cannot be verified
@@ -50,14 +51,15 @@ func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
 		m.Discover(ctx, m.client.Addresses())
 	}
 	if m.id.Roster.Version() == was {
-		offered, _ := audit.DecodeRoster(reply.Roster) // err already reports a malformed roster
+		// The decoding error can be ignored. If the roster is malformed, err already reports that.
+		offered, _ := audit.DecodeRoster(reply.Roster)
 		m.declinedRoster = offered.Version
 		m.refuseRoster(err)
 	}
 }
 
-// catchUpIfDue searches for newer rosters and the current time if there are signs that the node's
-// are out of date.
+// catchUpIfDue asks the coordinators for newer rosters and the current time, if the node's roster
+// or clock appears to be out of date. Repeated requests are limited by a backoff.
 func (m *Member) catchUpIfDue(ctx context.Context) {
 	if m.id.Roster.SawNewKey.Swap(false) {
 		m.searches = transport.Backoff{}
@@ -79,7 +81,9 @@ func (m *Member) catchUpIfDue(ctx context.Context) {
 // verify.
 func (m *Member) Discover(ctx context.Context, addresses []string) {
 	was := m.id.Roster.Version()
-	m.declinedRoster = 0 // the rejected roster may have more signatures by now
+	// Allow a previously rejected roster to be sent again, because more coordinators may have
+	// signed it by now.
+	m.declinedRoster = 0
 	m.id.Roster.SawUnlisted.Store(false)
 	m.id.Roster.SawNewKey.Store(false)
 	found := m.discovery.search(ctx, addresses, m.client.Timeout)
@@ -115,8 +119,9 @@ func (m *Member) rosterChanged(was uint64) {
 	m.resetConnections()
 }
 
-// resetConnections closes all connections, because they were verified against the previous roster
-// or time. It also resets the backoff of calls that may have failed for that reason.
+// resetConnections closes all connections after the roster or the clock has changed, because their
+// certificates were verified against the old values. It also resets the backoff for roster searches
+// and certificate renewal, which may have failed because of the old values.
 func (m *Member) resetConnections() {
 	m.client.Reset()
 	m.searches, m.renewal.pace = transport.Backoff{}, transport.Backoff{}

@@ -9,10 +9,10 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A token lists the coordinators' addresses and pins their roster. A new token can therefore lead a
-// node to coordinators that it could not otherwise find or verify. An old token has no effect,
-// because its roster is no newer than the node's. A system service can therefore pass the same
-// token at every start.
+// A join token lists the coordinators' addresses and identifies their roster. With a new token, an
+// enrolled node can therefore find and verify coordinators that it could not otherwise reach or
+// trust. An old token has no effect, because its roster is no newer than the node's. It is thus
+// safe for a system service to pass the same token at every start.
 
 // updateToken implements Enrol for a node that is already enrolled.
 func (e *enrolment) updateToken(ctx context.Context, name string) error {
@@ -32,14 +32,17 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 	}
 	d.token = e.token
 	if e.id.LostTrust() != nil {
-		// not fatal: the node can still serve predictions
+		// The node has lost its roster or root certificates. A failure to recover them is only
+		// logged, because the node can still serve predictions.
 		if err := d.recoverTrust(ctx, isNew); err != nil {
 			e.deps.Log.Warn("cannot recover the lost roster or root certificates with this token",
 				"error", err)
 			return nil
 		}
 	}
-	if isNew { // saved only after recovery, so that the token can be retried if recovery failed
+	// Save the token only after any lost roster or root certificates have been recovered. A saved
+	// token counts as used, so saving it earlier would prevent a second try with the same token.
+	if isNew {
 		if err := identity.SaveToken(e.deps.Dir, e.deps.Box, e.token); err != nil {
 			return err
 		}
@@ -49,7 +52,8 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 			"coordinators")
 		return nil
 	}
-	// not fatal: the node can still serve predictions
+	// The node must enrol again. An unusable token is only logged, because the node can still serve
+	// predictions.
 	if err := e.token.Check(e.deps.Now()); err != nil {
 		e.deps.Log.Warn("this node needs a new token", "error", identity.ClockError(err, e.deps.Now()))
 		return nil
@@ -57,9 +61,9 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 	return e.join(ctx)
 }
 
-// isOwnFederation reports whether a token belongs to the node's federation. It does if the token's
-// root is one of the node's saved roots. It also does if a coordinator proves that the token's root
-// is a predecessor or successor of the node's root.
+// isOwnFederation reports whether a join token belongs to the node's federation. It returns true if
+// the token names one of the node's saved root certificates. It also returns true if a coordinator
+// proves that key rotations connect the token's root certificate with the node's.
 func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool {
 	if d.id.Roots.Knows(token.Root) {
 		return true
@@ -77,9 +81,10 @@ func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool
 	return false
 }
 
-// needsEnrolment reports whether the node's certificate is too old to renew, or the federation was
-// restored from a backup that does not include the node. It contacts no coordinator if the token
-// has expired.
+// needsEnrolment reports whether an enrolled node must enrol again. That is necessary if its
+// certificate is too old to renew, or if the federation was restored from a backup that does not
+// include the node. If the join token has expired, needsEnrolment checks only the certificate and
+// contacts no coordinator.
 func (d *discovery) needsEnrolment(ctx context.Context) bool {
 	deps := d.deps
 	if d.token.Check(deps.Now()) != nil {

@@ -8,9 +8,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Withdraw sends the node's withdrawal to each coordinator in turn and returns the first valid
-// receipt. It presents no client certificate, because coordinators reject the certificate once the
-// withdrawal is in the log.
+// Withdraw tells the coordinators that the node is leaving the federation. It tries each
+// coordinator in turn and returns the first valid receipt. It presents no client certificate,
+// because coordinators reject the node's certificate once the withdrawal is in the audit log.
 func (m *Member) Withdraw(ctx context.Context) (receipt []byte, failed error) {
 	w := &audit.Withdrawn{Cluster: m.id.Root.Subject.CommonName, Node: m.id.Name,
 		TimeMS: m.deps.Now().UnixMilli()}

@@ -8,13 +8,15 @@ import (
 	"choir.example/model"
 )
 
-// Model returns a model for the toy schema, with parameters initialised from a seed.
+// Model returns a small test model for the schema that Schema returns. Its parameters are
+// initialised from the seed.
 func Model(t testing.TB, name string, seed uint64) *model.Model {
 	t.Helper()
 	return ModelOf(t, Schema(t), name, seed)
 }
 
-// ModelOf is like Model, for a schema that has the same layout as the toy schema.
+// ModelOf is like Model, but uses the given schema. That schema must have the same column layout as
+// the result of Schema.
 func ModelOf(t testing.TB, schema *schemas.Schema, name string, seed uint64) *model.Model {
 	t.Helper()
 	rows := []schemas.Row{{20, 100, 0, 1, 1}, {40, 5000, 1, 0, 0}, {60, 900, 2, 1, 1},

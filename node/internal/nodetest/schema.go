@@ -16,7 +16,7 @@ import (
 	"filippo.io/age"
 )
 
-// Schema returns the toy schema, which has columns of several kinds.
+// Schema returns a small test schema named "toy", which has numeric, category and boolean columns.
 func Schema(t testing.TB) *schemas.Schema {
 	t.Helper()
 	return ParseSchema(t, `{"name":"toy","unit":"row","label":"y","ignore":["note"],"columns":[
@@ -108,8 +108,8 @@ func ReadFiles(t *testing.T, dir string) map[string][]byte {
 	return out
 }
 
-// CopyFiles copies all files below from into to, to simulate the state that a killed process leaves
-// behind. It returns to.
+// CopyFiles copies a directory tree and returns the destination path. Tests use it to capture the
+// files that a process would leave behind if it were killed at that moment.
 func CopyFiles(t *testing.T, from, to string) string {
 	t.Helper()
 	for path, body := range ReadFiles(t, from) {

@@ -11,13 +11,14 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// The audit log contains all orders. A node that has lost its own record of them, or of its pending
-// erasures, therefore fetches them again. Until then the node is "behind", and must not use any row
-// or model that a missing order could forbid.
+// The audit log contains all erasure and recall orders. If a node loses its file of orders or its
+// queue of pending erasures, it fetches the orders again. Until it has done so, Follower.Behind
+// returns an error, and the node must not use any row or model that a missing order could forbid.
 
-// Refetch marks lost erasure orders to be fetched again. The waits callback reports whether an
-// order is still in the erasure queue. An order is lost if the node has accepted it but not
-// confirmed it, and it is missing from that queue. Call Refetch before Run.
+// Refetch finds erasure orders that the node has lost, and arranges for Run to fetch them again. An
+// order is lost if the node accepted it and has not confirmed it, but it is missing from the node's
+// queue of pending erasures. The waits callback reports whether an order is in that queue. Call
+// Refetch before Run.
 func (f *Follower) Refetch(waits func(number uint64) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -58,14 +59,16 @@ func (f *Follower) LacksRecalls() bool {
 	return f.verified.lost != nil
 }
 
-// hasLostConfirmation reports whether the node confirmed an order before it lost its file of
-// orders, according to the audit log. Such an erasure must not run again, because the node owner
-// may have cancelled it or the customer may have returned. f.mu must be held.
+// hasLostConfirmation reports whether the node had already confirmed an order before it lost its
+// file of orders. It relies on the coordinators' list of unconfirmed orders. A confirmed erasure
+// must not run again, because the node owner may have cancelled it or the customer may have
+// returned. f.mu must be held.
 func (f *Follower) hasLostConfirmation(number uint64) bool {
 	open := f.announced.GetUnanswered()
 	at, listed := slices.BinarySearch(open, number)
-	// The summary lists at most maxConfirmationBatch unconfirmed orders, so it proves nothing about
-	// orders beyond that.
+	// The coordinators list at most maxConfirmationBatch unconfirmed orders. If the list is full
+	// and this order would come after its end, the order's absence does not prove that it was
+	// confirmed.
 	return f.verified.lost != nil && !listed && at < maxConfirmationBatch
 }
 
@@ -76,8 +79,8 @@ func (f *Follower) logIsComplete() bool {
 	return ok && audit.RestoreBefore(roster.Version) == 0
 }
 
-// catchUp ends the state that Behind reports, once a poll shows that the node has every announced
-// order.
+// catchUp checks whether a node that lost its orders has fetched all of them again, according to
+// the latest poll. If so, it saves the orders, and Behind returns nil from then on.
 func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	lost := f.verified.lost
@@ -91,8 +94,8 @@ func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.behind, f.verified.lost = false, nil
-	// Drop the orders that the audit log no longer has. Otherwise the node would be behind again
-	// after every restart.
+	// An erasure order that was lost and has not been sent again is no longer in the audit log.
+	// Remove it, or the node would wait for that order again after every restart.
 	f.verified.entries = slices.DeleteFunc(f.verified.entries,
 		func(e *entry) bool { return !e.Taken && e.Recall == nil && e.Answer == nil })
 	if err := f.verified.save(); err != nil {

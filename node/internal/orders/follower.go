@@ -23,24 +23,26 @@ const (
 	maxBackoff = 30 * time.Minute
 	// resendAfter is the delay before the node resends a confirmation that is still missing from
 	// the audit log.
-	resendAfter          = 20 * time.Second
-	inquiryInterval      = time.Hour // minimum interval between requests made by Inquire
-	maxConfirmationBatch = 256       // maximum confirmations per request
+	resendAfter = 20 * time.Second
+	// inquiryInterval is the minimum time between two requests for orders that Inquire triggers.
+	inquiryInterval      = time.Hour
+	maxConfirmationBatch = 256 // maximum confirmations per request
 )
 
-// Handler executes a verified order. It returns the outcome, or "" if it will call Confirm later.
-// After an error or a crash, it is called again with the same order.
+// Handler executes a verified erasure or recall order, and returns the outcome to confirm to the
+// coordinators. It returns "" if the work finishes later, and must then call Follower.Confirm
+// itself. After an error or a crash, the handler is called again with the same order.
 //
 // The secret argument is the order's confidential content, such as the customer's id. It is nil in
 // these cases:
 //
-//   - The order has no secret.
-//   - The coordinators report that they have discarded the secret.
-//   - The node has already confirmed the order but lost its record of that.
+//   - The order has no confidential content.
+//   - The coordinators report that they have discarded that content.
+//   - The node has already confirmed the order, but has lost its record of doing so.
 type Handler func(ctx context.Context, o *audit.Order, secret []byte) (outcome string, err error)
 
-// Follower fetches, verifies and executes the orders for a node. Set the exported fields, then call
-// Open and Run. It is safe for concurrent use.
+// Follower fetches, verifies and executes the erasure and recall orders for a node. Set the
+// exported fields, then call Open and Run. It is safe for concurrent use.
 type Follower struct {
 	Node   string
 	Key    ed25519.PrivateKey
@@ -48,27 +50,33 @@ type Follower struct {
 	Now    func() time.Time
 	Roots  func() seal.Lineage
 	Roster func() (r audit.Roster, ok bool)
-	// Committed verifies an inclusion proof and returns its audit record. It fails unless a
-	// majority of the current coordinators signed the proof's log head.
+	// Committed verifies a proof that a record is in the audit log, and returns the record. It
+	// fails unless a majority of the current coordinators signed the log head in the proof.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
-	// Sync calls the coordinators one at a time until the take callback accepts a reply.
+	// Sync sends req to one coordinator after another, and passes each reply to the take callback.
+	// It stops when the callback returns nil.
 	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
 		take func(*choirv1.SyncOrdersReply) error) error
-	Handlers map[string]Handler // keyed by action; Run calls them one at a time
+	// Handlers holds the handler for each kind of order, keyed by audit.Order.Action. Run calls one
+	// handler at a time.
+	Handlers map[string]Handler
 	// CaughtUp is called when the node has recovered its lost orders, just before Behind starts to
 	// return nil.
 	CaughtUp func(context.Context)
 
-	wake chan struct{} // has capacity 1
+	wake chan struct{} // wakes Run when there may be new work; capacity 1
 
 	mu        sync.Mutex // guards the fields below
 	verified  verifiedOrders
 	announced *choirv1.OrderNews
-	refused   []uint64  // orders in the audit log that this node cannot verify or execute
-	inquired  time.Time // when Inquire last triggered a request
-	inquire   bool      // call a coordinator next, even if no order was announced
-	polled    bool      // at least one poll has succeeded
-	behind    bool      // see Behind
+	// refused holds the numbers of the orders that this node rejected, because it cannot verify
+	// their signature or has no handler for them.
+	refused  []uint64
+	inquired time.Time // when Inquire last triggered a request
+	// inquire makes Run send a request for orders even if no poll has announced a new one.
+	inquire bool
+	polled  bool // true once at least one poll has succeeded
+	behind  bool // true while lost orders must be fetched again; see Behind
 }
 
 // Open loads the verified orders that the node has saved in dir.
@@ -79,8 +87,9 @@ func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 	return err
 }
 
-// Notify records the summary of orders from a poll's reply. The summary is not trusted; it only
-// triggers a request for the orders.
+// Notify passes the Follower a coordinator's summary of the orders for this node, taken from a poll
+// reply. The summary is not trusted. It only prompts the Follower to request the orders, which are
+// then verified.
 func (f *Follower) Notify(summary *choirv1.OrderNews) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -90,15 +99,17 @@ func (f *Follower) Notify(summary *choirv1.OrderNews) {
 	}
 }
 
-// LastAnnounced returns the number of the last announced order, to be sent with the next poll.
+// LastAnnounced returns the number of the latest order according to the coordinators' last summary.
+// The node sends this number with its next poll.
 func (f *Follower) LastAnnounced() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.announced.GetLast()
 }
 
-// Inquire triggers a request for orders, at most once per inquiryInterval. It is for revoked
-// nodes, whose polls fail and which therefore receive no announcements.
+// Inquire makes the Follower ask the coordinators for new orders, at most once per inquiryInterval.
+// A node normally learns of new orders from its polls. A revoked node calls Inquire instead,
+// because its polls fail.
 func (f *Follower) Inquire() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -128,8 +139,9 @@ func (f *Follower) Recalls() (all []*audit.Order) {
 	return all
 }
 
-// Confirm signs and saves a confirmation of an order, which Run then sends. It replaces an earlier
-// confirmation that has a different outcome. gaps has the format of audit.Confirmation.Gaps.
+// Confirm signs and saves a confirmation of an order, which Run then sends. It replaces any earlier
+// confirmation that has a different outcome. The gaps argument lists the reasons why an erasure may
+// be incomplete, in the format of audit.Confirmation.Gaps.
 func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -187,15 +199,19 @@ func (f *Follower) Run(ctx context.Context) {
 	}
 }
 
-// request returns the next request to send, or nil if there is nothing to send or fetch. The
-// boolean result is true if the request resends a confirmation. That happens if a coordinator
-// accepted the confirmation but it is still missing from the audit log.
+// request builds the next request for the coordinators, which sends confirmations and fetches new
+// orders. It returns nil if there is nothing to send or fetch. The boolean result is true if the
+// request resends a confirmation that a coordinator accepted but that is still missing from the
+// audit log.
 func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	req = &choirv1.SyncOrdersRequest{Known: f.known()}
 	for _, e := range f.verified.entries {
-		if e.Answer != nil && e.Answer.Gaps != e.Gaps { // the coordinators may have been upgraded
+		// The confirmation lacks the current reasons why the erasure may be incomplete (Gaps),
+		// which older coordinators do not support. Try to add them, in case the coordinators have
+		// been upgraded.
+		if e.Answer != nil && e.Answer.Gaps != e.Gaps {
 			f.signOutcome(e, e.Answer.Outcome)
 		}
 		resend := e.Sent && time.Since(e.sentAt) >= resendAfter &&
@@ -224,8 +240,8 @@ func (f *Follower) known() []uint64 {
 	return numbers
 }
 
-// hasUnknownOrder reports whether the summary refers to an order whose number is missing from the
-// sorted list (known).
+// hasUnknownOrder reports whether a coordinator's summary shows that there is an order that the
+// node does not have. The known argument lists the numbers of the node's orders in ascending order.
 func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 	unknown := func(number uint64) bool {
 		_, ok := slices.BinarySearch(known, number)
@@ -235,7 +251,8 @@ func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 		slices.ContainsFunc(summary.Unanswered, unknown))
 }
 
-// delivery is an order from the audit log, with its secret if there is one.
+// delivery is an order received from a coordinator, together with its confidential content (such as
+// a customer id) if that was sent.
 type delivery struct {
 	*audit.Order
 	secret []byte
@@ -243,8 +260,8 @@ type delivery struct {
 
 func (d delivery) lacksSecret() bool { return d.secret == nil && d.Secret != [32]byte{} }
 
-// step sends pending confirmations, and executes the orders in the coordinators' reply once it is
-// verified.
+// step sends one request, which carries the node's pending confirmations. It then verifies and
+// executes the new orders in the coordinators' reply.
 func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, repeats bool) error {
 	var got []delivery
 	held := false
@@ -331,8 +348,9 @@ func (f *Follower) markSent(req *choirv1.SyncOrdersRequest) error {
 	return f.verified.save()
 }
 
-// execute verifies an order's signer and calls the order's handler. It saves the order first, so
-// that a recall takes effect even if a later step fails.
+// execute verifies an order's signature and calls the handler for that kind of order. It saves the
+// order before calling the handler, so that a recalled release stays blocked even if the handler
+// fails.
 func (f *Follower) execute(ctx context.Context, d delivery) error {
 	_, err := d.Verify(f.Roots())
 	handle := f.Handlers[d.Action]
@@ -348,7 +366,9 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 		d.secret = nil
 	}
 	e := f.verified.add(d.Order)
-	_ = f.verified.save() // if the disk is full, the handler frees space; the next save reports errors
+	// Ignore a failure to save here. If the disk is full, the handler may free space, and the save
+	// after the handler reports any remaining error.
+	_ = f.verified.save()
 	f.mu.Unlock()
 	outcome, err := handle(ctx, d.Order, d.secret)
 	if err != nil {
@@ -362,7 +382,9 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 		f.signOutcome(e, outcome)
 	}
 	if err = f.verified.save(); err != nil {
-		*e = before // confirm only what is saved durably
+		// Undo the change in memory, so that the node never sends a confirmation that it has not
+		// saved.
+		*e = before
 	}
 	return err
 }

@@ -1,13 +1,13 @@
 // Package orders fetches recall orders and erasure orders from the coordinators, executes them on a
-// node, and returns the node's signed confirmations. Follower is the entry point.
+// node, and returns the node's signed confirmations. Follower is the entry point, and the handlers
+// in Follower.Handlers define what each kind of order does.
 //
-// A node executes an order only if the federation's root certified its signer in the required role,
-// and a majority of the coordinators signed an audit log that contains it. The log accepts no
-// orders from people whose credentials are revoked. A single coordinator can therefore withhold an
-// order, in which case the node is listed as outstanding, but it cannot forge an order or a
-// confirmation.
+// A node executes an order only if two conditions hold. The signer must have a certificate for the
+// required role from the federation's root. The order must also be in an audit log that a majority
+// of the coordinators signed. That log accepts no orders from people whose credentials are revoked.
 //
-// The handlers in Follower.Handlers define what each kind of order does.
+// A single coordinator therefore cannot forge an order or a confirmation. It can withhold an order
+// from a node, but the node is then listed as not having confirmed the order.
 package orders
 
 import (
@@ -26,26 +26,31 @@ import (
 // kept when the node enrols with a new token.
 const File = "orders"
 
-// entry is a verified order.
+// entry records a verified erasure or recall order, and the node's progress in executing and
+// confirming it.
 type entry struct {
 	Number uint64
 	Digest [32]byte
-	Recall *audit.Order `json:",omitempty"` // kept because a recall is permanent
-	Taken  bool         // the order's handler has succeeded
+	// Recall is the complete order if it is a recall order, and otherwise nil. The node keeps it so
+	// that it can reject the recalled release permanently.
+	Recall *audit.Order `json:",omitempty"`
+	Taken  bool         // true once the order's handler has succeeded
 	// Answer is the node's latest confirmation, or nil if there is none yet.
 	Answer *audit.Confirmation `json:",omitempty"`
 	// Gaps lists the reasons why an erasure may be incomplete. It is added to Answer once the
 	// coordinators' protocol version supports it.
 	Gaps string `json:",omitempty"`
-	Sent bool   // a coordinator has accepted Answer
+	Sent bool   // true once a coordinator has accepted the confirmation in Answer
 
 	sentAt time.Time
 }
 
 // verifiedOrders holds the orders that a node has verified, sorted by number.
 type verifiedOrders struct {
-	file    sealedfile.Mirrored
-	lost    error // set if neither copy of the file is intact; entries may then be incomplete
+	file sealedfile.Mirrored
+	// lost is set if both copies of the file are unusable. The list of orders may then be
+	// incomplete.
+	lost    error
 	entries []*entry
 }
 
@@ -61,7 +66,9 @@ func openVerified(dir string, box *seal.Box) (verifiedOrders, error) {
 }
 
 func (b *verifiedOrders) save() error {
-	if b.lost != nil { // if saved, the incomplete list would look complete after a restart
+	// The file was lost and the orders have not all been fetched again. Do not write the incomplete
+	// list, because it would look complete after a restart.
+	if b.lost != nil {
 		return nil
 	}
 	if err := b.file.WriteJSON(b.entries); err != nil {

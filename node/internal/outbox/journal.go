@@ -21,7 +21,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxSent is the maximum number of updates in the journal.
+// maxSent is the maximum number of updates that the Journal keeps. Older ones are dropped.
 const maxSent = 1000
 
 const journalFile = "sent.log"
@@ -33,7 +33,9 @@ type Journal struct {
 	path   string
 	noSync bool // skip fsync
 
-	settling sync.Mutex // serialises settle, which both polls and masking sessions call
+	// settling serialises calls to the settle method, which come from both the polling goroutine
+	// and secure aggregation sessions.
+	settling sync.Mutex
 
 	mu   sync.Mutex // guards the fields below
 	sent []Sent     // oldest first
@@ -54,7 +56,9 @@ func openJournal(dir string) (*Journal, error) {
 	if err := j.rewrite(); !store.IsDiskFull(err) {
 		return j, err
 	}
-	return j, nil // the disk is full; keep the old file
+	// The disk is too full to rewrite the journal. Continue with the old file; the next write tries
+	// again.
+	return j, nil
 }
 
 // readJournal reads the journal in dir. damaged is true if a complete line could not be parsed.
@@ -78,7 +82,8 @@ func readJournal(dir string) (j *Journal, damaged bool, _ error) {
 // HasSentNoised reports whether the journal in a node's directory contains a noised update, which
 // means that the node has spent privacy budget.
 func HasSentNoised(dir string) bool {
-	b, _ := os.ReadFile(filepath.Join(dir, journalFile)) // Open reports read errors
+	// A read error can be ignored here, because Open reports it when the node starts.
+	b, _ := os.ReadFile(filepath.Join(dir, journalFile))
 	return bytes.Contains(b, []byte(`"mechanism":"gaussian"`))
 }
 
@@ -88,7 +93,8 @@ func (j *Journal) rewrite() error {
 	for _, s := range j.sent {
 		kept = append(kept, s.line()...)
 	}
-	closed := j.closeFile() // Windows does not replace an open file
+	// Close the file first, because Windows cannot replace a file that is open.
+	closed := j.closeFile()
 	if err := seal.WriteFile(j.path, kept); err != nil {
 		return fmt.Errorf("write journal of updates: %w", err)
 	}
@@ -110,7 +116,8 @@ func (j *Journal) closeFile() error {
 	return file.Close()
 }
 
-// add replaces the entry of the same update, or appends a new one.
+// add stores s in the in-memory list of sent updates. If the list already has an entry for the same
+// update, s replaces it.
 func (j *Journal) add(s Sent) {
 	same := func(o Sent) bool {
 		return o.Update == s.Update && o.Job == s.Job && o.Round == s.Round && o.Attempt == s.Attempt
@@ -138,7 +145,8 @@ func (j *Journal) write(s Sent) error {
 		err = j.file.Sync()
 	}
 	if err != nil {
-		// Close the file so that the next write rewrites it, since it may end with a partial line.
+		// The failed write may have left a partial line. Close the file, which makes the next call
+		// rewrite the whole journal.
 		return fmt.Errorf("write journal of updates: %w", errors.Join(err, j.closeFile()))
 	}
 	return nil
@@ -151,8 +159,8 @@ func (j *Journal) isComplete() bool {
 	return j.file != nil
 }
 
-// recordSending records an update before its first byte is sent. An update that is resent keeps its
-// existing entry, even if it has already been counted.
+// recordSending adds an update to the journal. Call it before the first byte is sent. If the update
+// is being resent, its existing entry is kept, so a recorded receipt is not overwritten.
 func (j *Journal) recordSending(
 	t *choirv1.Task, update [32]byte, envelope int, now time.Time, p Protection,
 ) error {
@@ -175,8 +183,9 @@ func (j *Journal) recordSending(
 	return j.write(s)
 }
 
-// recordAck records and returns the outcome of an update. A later refusal does not overwrite a
-// recorded receipt, because coordinators reject every update for a round that ended long ago.
+// recordAck saves a coordinator's receipt or refusal for an update in the journal, and returns the
+// corresponding outcome. A refusal never overwrites an earlier receipt. Once a round is long over,
+// coordinators reject every resent update for it, even one that they accepted at the time.
 func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome string, _ error) {
 	s, ok := j.find(h.Job, h.Round, h.Attempt, hex.EncodeToString(update[:]))
 	open := s.Outcome == OutcomePending || s.Outcome == OutcomeRefused
@@ -188,14 +197,16 @@ func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome s
 	default:
 		s.Outcome, s.Index = OutcomeCounted, a.Receipt.Index
 	}
-	if !ok || !open { // the entry has been evicted, or already has a receipt
+	// There is nothing to save if the update is too old to be in the journal, or if its receipt is
+	// already recorded.
+	if !ok || !open {
 		return s.Outcome, nil
 	}
 	return s.Outcome, j.writeOutcome(s)
 }
 
-// writeOutcome writes an updated entry. A full disk is not an error: the outcome is then saved by
-// the next successful write.
+// writeOutcome saves a journal entry whose outcome has changed. It ignores a disk-full error,
+// because the entry stays in memory and the next successful write saves it.
 func (j *Journal) writeOutcome(s Sent) error {
 	if err := j.write(s); !store.IsDiskFull(err) {
 		return err
@@ -203,8 +214,9 @@ func (j *Journal) writeOutcome(s Sent) error {
 	return nil
 }
 
-// settle records the final outcome of a masked update that already has a receipt, and reports
-// whether the outcome changed. A later call may add a reason.
+// settle records whether a masked update was included in its round's sum, and reports whether the
+// recorded outcome changed. It applies only to an update that already has a receipt. A later call
+// with the same outcome can add a reason.
 func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (changed bool, _ error) {
 	j.settling.Lock()
 	defer j.settling.Unlock()
@@ -216,7 +228,8 @@ func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (changed
 	return changed, j.writeOutcome(s)
 }
 
-// maxReceived is the maximum number of masked updates whose outcome one poll requests.
+// maxReceived limits the number of masked updates whose final outcome the node requests in one
+// poll.
 const maxReceived = 32
 
 // Received returns the most recent attempts in which the node's masked update has a receipt but no
@@ -232,9 +245,10 @@ func (j *Journal) Received() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
-// LatestMasked looks at the latest update of each job. It returns the attempts of those that are
-// masked and have the given outcome. Older attempts are omitted because coordinators store only one
-// decline per job, and a decline of an older attempt must not replace it.
+// LatestMasked returns the attempt of each job's latest update, if that update is masked and has
+// the given outcome. The node uses the result to tell the coordinators which attempts it declines.
+// Older attempts are omitted, because coordinators store only one such message per job and an older
+// one would overwrite the latest.
 func (j *Journal) LatestMasked(outcome string) (keys []*choirv1.RoundKey) {
 	seen := map[string]bool{}
 	for _, s := range slices.Backward(j.All()) {
@@ -290,9 +304,9 @@ func (j *Journal) find(job string, round uint64, attempt uint32, update string) 
 	return j.sent[i], true
 }
 
-// Finished returns, for each job, the last attempt whose update has been acknowledged, oldest
-// first. The founded argument is the federation's creation time. Updates sent before then are
-// ignored, because they belong to a different federation.
+// Finished returns, for each job, the last attempt for which the node's update got a receipt or a
+// refusal. The oldest attempt is first. The founded argument is the federation's creation time.
+// Updates sent before then are ignored, because they belong to a different federation.
 func (j *Journal) Finished(founded time.Time) (keys []*choirv1.RoundKey) {
 	for _, s := range j.All() {
 		if s.Outcome != OutcomePending && s.Time.After(founded) {
@@ -315,7 +329,8 @@ func (j *Journal) close() error {
 	return j.closeFile()
 }
 
-// PlainJobs returns the job of each update that was sent without noise.
+// PlainJobs returns the job name of each update that was sent without differential privacy noise. A
+// name can appear more than once.
 func (j *Journal) PlainJobs() (jobs []string) {
 	for _, s := range j.All() {
 		if s.Mechanism == "none" {
@@ -325,7 +340,8 @@ func (j *Journal) PlainJobs() (jobs []string) {
 	return jobs
 }
 
-// maxFinished is the maximum number of finished attempts, one per job, that a poll reports.
+// maxFinished limits the list of finished attempts that the node sends with a poll. The list has
+// one attempt per job.
 const maxFinished = 64
 
 // Finish appends key to a list of finished attempts, replacing any earlier attempt of the same job,

@@ -39,27 +39,31 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 	}
 	for _, outcome := range []string{OutcomeCounted, OutcomeRefused, OutcomeUncounted} {
-		// initialise to 0, so that the first increment shows as a change
+		// Create the counter for each outcome now, with the value 0. Otherwise Prometheus would not
+		// see its first increment as an increase.
 		m.updates.WithLabelValues(outcome)
 	}
 	r.MustRegister(m.sent, m.sentBytes, m.updates, m.masked, m.among, m.threshold)
 	return m
 }
 
-// sending counts an update that is sent.
+// sending increments the counters for a sent update. The argument is the size of its encrypted
+// envelope in bytes.
 func (m *Metrics) sending(envelope int) {
 	m.sent.Inc()
 	m.sentBytes.Add(float64(envelope))
 }
 
-// sendingMasked counts a masked update that is sent.
+// sendingMasked increments the counter of sent masked updates, and records the update's group size
+// and threshold.
 func (m *Metrics) sendingMasked(p Protection) {
 	m.masked.Inc()
 	m.among.Set(float64(p.Among))
 	m.threshold.Set(float64(p.Threshold))
 }
 
-// recordOutcome counts the final outcome of an update.
+// recordOutcome increments the counter for an update's outcome. It ignores OutcomeReceived, which
+// is not final.
 func (m *Metrics) recordOutcome(outcome string) {
 	if outcome != OutcomeReceived {
 		m.updates.WithLabelValues(outcome).Inc()

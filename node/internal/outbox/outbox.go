@@ -1,10 +1,10 @@
 // Package outbox delivers a node's updates to the coordinators and records their outcomes. Open
 // returns an Outbox.
 //
-// A payload is written durably to the Spool before its first byte is sent, so that the node resends
-// the same bytes after a restart. It is also recorded in the Journal before it is sent. The payload
-// stays in the spool until a coordinator returns a signed receipt or refusal for exactly that
-// update.
+// Before the first byte of an update is sent, its payload is saved on disk in the Spool, so that
+// the node can resend the same bytes after a restart. The update is also listed in the Journal, a
+// log that the node owner can read. The payload stays in the Spool until a coordinator returns a
+// signed receipt or refusal for exactly that update.
 package outbox
 
 import (
@@ -30,8 +30,8 @@ type Deps struct {
 	Now     func() time.Time
 }
 
-// provisionalState is the local state that computing an update produced. It is kept only if the
-// update is counted.
+// provisionalState manages the local training state that the node produces while it computes an
+// update. That state must be discarded if the coordinators reject the update.
 type provisionalState interface {
 	// DiscardAttempt is called for each rejected update, before its payload is removed.
 	DiscardAttempt(fedavg.Header) error
@@ -44,14 +44,14 @@ type Observer struct {
 	Refused func(r audit.Refusal)
 }
 
-// Outbox sends updates and records their outcomes. Record, Resume and HasUnacked may be used only
-// by the goroutine that runs the current task, or by the polling goroutine if there is no task.
-// Everything else is safe for concurrent use.
+// Outbox sends updates and records their outcomes. It is safe for concurrent use, except for
+// Record, Resume and HasUnacked. Only the goroutine that runs the current task may use those three,
+// or the polling goroutine while no task is running.
 type Outbox struct {
 	Spool   *Spool
 	Journal *Journal
-	// HasUnacked is true if the spool contains updates whose outcomes still have to be requested.
-	// Resume clears it.
+	// HasUnacked is true if the Spool holds updates that have no receipt or refusal yet, so that
+	// Resume must be called to request their outcomes. Resume clears it.
 	HasUnacked bool
 
 	deps Deps

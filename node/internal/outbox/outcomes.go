@@ -42,15 +42,17 @@ func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Ack) error {
 	return o.Spool.drop(h)
 }
 
-// Reuse recycles the buffer of a payload after Record, unless an observer may have retained it.
+// Reuse returns a payload's buffer to the memory pool. Call it after Record. It does nothing if an
+// Observer callback receives payloads, because the callback may have kept the buffer.
 func (o *Outbox) Reuse(payload []byte) {
 	if o.deps.Observe.Sending == nil && o.deps.Observe.Receipt == nil {
 		memory.Reuse(payload)
 	}
 }
 
-// Resume requests the outcomes of the updates in the spool. Pending updates stay in the spool, and
-// are resent when the node next receives a task for their attempt.
+// Resume asks the coordinators for the outcome of each update that is still in the Spool, and
+// records the outcomes. An update without an outcome stays in the Spool. It is resent if the node
+// receives the task for the same attempt again.
 func (o *Outbox) Resume(ctx context.Context) error {
 	o.HasUnacked = false
 	names, err := o.Spool.Names()
@@ -69,7 +71,8 @@ func (o *Outbox) Resume(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case transport.IsPermanent(err): // the coordinators have no record of the round yet
+		// The coordinators have no record of the round yet, so keep the payload.
+		case transport.IsPermanent(err):
 		case err != nil:
 			o.HasUnacked = true
 			o.deps.Log.Warn("cannot get the outcome of a spooled update yet", "job", h.Job, "round", h.Round,

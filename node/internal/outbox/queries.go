@@ -11,13 +11,13 @@ import (
 // KindQuery is the Sent.Kind of a response to a query.
 const KindQuery = "query"
 
-// queryTTL is how long polls keep reporting a query as finished. The query's round ends much
-// sooner.
+// queryTTL is how long the node keeps listing a query among the finished jobs in its polls. The
+// query's round ends long before this time has passed.
 const queryTTL = time.Hour
 
-// Queries maps query names to the times at which the node accepted them, so that old queries can
-// expire. Each query is a separate job, and polls list finished jobs. Without expiry, every poll
-// would carry dozens of query names.
+// Queries maps the name of each query to the time at which the node accepted it. Each query runs as
+// a separate job, and the node lists its finished jobs in every poll. The times are used to remove
+// old queries from that list, which would otherwise grow to dozens of names.
 type Queries map[string]time.Time
 
 // Queries returns the queries to which the node has responded.

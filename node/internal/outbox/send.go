@@ -13,21 +13,24 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Delivery is a spooled payload together with the parameters of its upload.
+// Delivery holds the arguments of Send: a payload that is saved in the Spool, and the parameters of
+// its upload.
 type Delivery struct {
 	Task       *choirv1.Task
 	TimeLeft   time.Duration // time until the round ends
 	Header     fedavg.Header
 	Payload    []byte
-	To         []string // recipients, from VerifyTask
+	To         []string // coordinators' keys to encrypt to, as returned by VerifyTask
 	Protection Protection
-	Disk       partial.Dir // lets a slow upload resume after a restart
-	Progress   func(done, total uint64)
+	// Disk stores the state of a slow upload, so that the upload can resume after a restart.
+	Disk     partial.Dir
+	Progress func(done, total uint64)
 }
 
-// Send uploads a payload until a coordinator returns a signed receipt or refusal, which the caller
-// passes to Record. Every retry sends the same signed payload, to any coordinator. Send gives up
-// ackGracePeriod after the round's deadline.
+// Send uploads a payload, and retries until a coordinator returns a signed receipt or refusal. The
+// caller must pass that result to Record. Retries may go to any coordinator, and always send the
+// same signed payload. Send gives up when the round's deadline has passed by more than
+// ackGracePeriod.
 func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 	t, h := d.Task, d.Header
 	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: protocol.ResumableUploads.In(t.Protocol),
@@ -56,8 +59,9 @@ func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 // If it gets neither, it keeps the payload and requests the outcome later.
 const ackGracePeriod = time.Minute
 
-// settle requests the outcome of a payload that was sent before a restart. It does not resend the
-// payload, because only the next task shows whether the round is still running.
+// settle asks the coordinators for the outcome of a payload that was sent earlier, such as before a
+// restart. It does not resend the payload, because the node does not know whether the round is
+// still running until it receives its next task.
 func (o *Outbox) settle(
 	ctx context.Context, h fedavg.Header, payload []byte,
 ) (got *Ack, err error) {

@@ -23,8 +23,9 @@ type Sent struct {
 	// sent the update.
 	Among     int `json:"among,omitempty"`
 	Threshold int `json:"threshold,omitempty"`
-	// Share is the largest fraction of the sum's weight that could come from this node, not
-	// counting the weight of colluders. It is set under the same conditions as Among.
+	// Share is the largest fraction of the masked sum's weight that could come from this node. The
+	// weight of colluders is excluded from the total. Share is 0 if the update is not masked, or if
+	// the node restarted before it sent the update.
 	Share     float64 `json:"share,omitempty"`
 	Mechanism string  `json:"mechanism"` // added noise: none or gaussian
 	// Clip is the L2 norm to which the update was clipped. 0 means that it was not clipped.
@@ -42,8 +43,9 @@ const (
 	OutcomePending = "pending"
 	OutcomeCounted = "counted"
 	OutcomeRefused = "refused"
-	// A masked update that has a receipt has OutcomeReceived until its round ends. It then becomes
-	// OutcomeCounted, or OutcomeUncounted if its group or its attempt failed.
+	// A receipt for a masked update does not show that the update is in the round's sum, so its
+	// outcome is OutcomeReceived until the round ends. The outcome then becomes OutcomeCounted, or
+	// OutcomeUncounted if the node's group or the whole attempt failed.
 	OutcomeReceived  = "received"
 	OutcomeUncounted = "uncounted"
 )

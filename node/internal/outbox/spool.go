@@ -56,10 +56,10 @@ func spoolName(h fedavg.Header) string {
 	return fmt.Sprintf("%s.%d.%d", hex.EncodeToString([]byte(h.Job)), h.Round, h.Attempt)
 }
 
-// keepInMemory makes the spool store payloads in memory, which is sufficient for a simulation. If a
-// simulated node is killed before its update is counted, it receives the same task again and
-// computes the same bytes. All of its updates are therefore eventually counted, so its strategy
-// state can be committed without a receipt.
+// keepInMemory makes the spool store payloads in memory instead of in files. This is sufficient for
+// a simulation. If a simulated node is killed before its update is accepted, it receives the same
+// task again and computes the same bytes. Every update is therefore accepted eventually, so the
+// node can save its strategy's local state without waiting for a receipt.
 func (s *Spool) keepInMemory() { s.memory = map[string][]byte{} }
 
 func (s *Spool) file(name string) sealedfile.File {
@@ -124,7 +124,8 @@ func (s *Spool) Names() ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		// skip temporary files, which a masking session may be writing
+		// Skip temporary files, whose names start with a dot. A secure aggregation session may be
+		// writing one right now.
 		if !strings.HasPrefix(e.Name(), ".") {
 			names = append(names, e.Name())
 		}

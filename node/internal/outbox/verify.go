@@ -77,7 +77,7 @@ type Ack struct {
 	Refusal *audit.Refusal
 }
 
-// update returns the digest of the update.
+// update returns the digest of the update to which the receipt or refusal refers.
 func (a *Ack) update() [32]byte {
 	if a.Receipt != nil {
 		return a.Receipt.Update
@@ -85,8 +85,9 @@ func (a *Ack) update() [32]byte {
 	return a.Refusal.Update
 }
 
-// verifyAck checks that an outcome refers to this update and was signed by a coordinator of this
-// federation. It returns nil for a pending outcome.
+// verifyAck verifies the receipt or refusal in a coordinator's response, and returns it. It must
+// refer to the given update and be signed by a coordinator of this federation. verifyAck returns
+// nil if the response contains neither, which means that the outcome is still pending.
 func verifyAck(
 	id *identity.Identity, now time.Time, h fedavg.Header, update [32]byte, out *choirv1.Outcome,
 ) (*Ack, error) {

@@ -24,7 +24,8 @@ type Dir struct {
 // In returns the Dir at a path. The directory is created on the first write.
 func In(path string, box *seal.Box) Dir { return Dir{path, box} }
 
-// Sub returns a subdirectory of p. If p stores nothing, neither does the subdirectory.
+// Sub returns a subdirectory of p. If p is the zero Dir, which stores nothing, Sub returns the zero
+// Dir.
 func (p Dir) Sub(name string) Dir {
 	if p.dir != "" {
 		p.dir = filepath.Join(p.dir, name)
@@ -59,7 +60,9 @@ func (p Dir) Write(name string, offset int, b []byte) bool {
 		segment = p.box.AppendSeal(segment[:4], segmentLabel(name, offset), part)
 		binary.BigEndian.PutUint32(segment, uint32(len(segment)-4))
 		if _, err := f.Write(segment); err != nil {
-			_, _ = f.Close(), os.Remove(f.Name()) // free the space, since the disk may be full
+			// The write may have failed because the disk is full, so remove the file to free its
+			// space.
+			_, _ = f.Close(), os.Remove(f.Name())
 			return false
 		}
 		offset += len(part)
@@ -108,7 +111,10 @@ func (p Dir) Peek(name string) (body []byte, damage int) {
 		memory.Release(int(min(info.Size(), memory.LargeBytes)))
 	}
 	file, _ := os.ReadFile(path)
-	rest, body := file, file[:0] // decrypt in place, compacting towards the front
+	// To avoid a second buffer, decrypt each segment in place and move its plaintext to the front
+	// of the same buffer. body is the plaintext so far, and rest is the part that is still
+	// encrypted.
+	rest, body := file, file[:0]
 	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {
 		end := 4 + int(binary.BigEndian.Uint32(rest))
 		part, err := p.box.OpenInPlace(segmentLabel(name, len(body)), rest[4:end])

@@ -1,6 +1,7 @@
 // Package personalize maintains a personal model for each release that a node serves. A personal
-// model is the release adapted to the node's own rows. The package trains it in the background when
-// a release arrives and when the rows change, saves it, and destroys it when rows are erased.
+// model is the release adapted to the node's own rows. The package trains this model in the
+// background when a release arrives and when the rows change. It saves the model on disk, and
+// destroys it when rows are erased.
 //
 //	a := personalize.New(cfg, deps)
 //	a.Load()
@@ -29,16 +30,18 @@ import (
 // Config holds the node owner's settings for personal models.
 type Config struct {
 	Dir string // the node's directory
-	// Personalise enables or disables personal models. If it is nil and the node's rows are
-	// privacy-protected, personal models are disabled. If it is nil and they are not, each
-	// release's job decides.
+	// Personalise enables or disables personal models. If it is nil, the setting of the job that
+	// produced each release applies. The exception is a node with privacy-protected rows, for which
+	// nil means disabled.
 	Personalise *bool
 	Protects    bool // whether the node's policy requires differential privacy
 }
 
 // Deps holds the dependencies of an Adapter.
 type Deps struct {
-	Server    *inference.Server     // if nil, the Adapter only destroys saved models
+	// Server is the prediction server. If it is nil, the Adapter trains nothing and can only
+	// destroy saved personal models.
+	Server    *inference.Server
 	Evaluator *acceptance.Evaluator // provides the rows for each release
 	Schedule  *schedule.Schedule
 	Now       func() time.Time
@@ -49,24 +52,33 @@ type Deps struct {
 type Adapter struct {
 	Config
 	Deps
-	entries atomic.Pointer[map[string]*entry] // by model name; the map and entries are immutable
+	// entries holds the latest training result for each model, keyed by model name. The map and its
+	// values are never modified; an update replaces the whole map.
+	entries atomic.Pointer[map[string]*entry]
 	wake    chan struct{}
 
-	mu        sync.Mutex // guards updates to entries and files, and the fields below
+	// mu is held while entries is replaced or a personal model's file is changed. It also guards
+	// the fields below.
+	mu        sync.Mutex
 	suspended int
 	abort     context.CancelCauseFunc // cancels the training in progress, if any
 }
 
-// entry is the outcome of adapting one release.
+// entry is the result of trying to train a personal model for one release. It holds either the
+// model or the reason why there is none.
 type entry struct {
 	savedModel
-	release   *model.Model
-	source    *store.Snapshot // closed snapshot; its Err reports whether rows were since removed
-	table     *store.Store    // nil if the node had no table for the release
-	reason    string          // why there is no personal model
+	release *model.Model
+	// source is a snapshot of the table from when the model was trained or loaded. It is already
+	// closed, and is kept only to detect later changes to the rows.
+	source    *store.Snapshot
+	table     *store.Store // nil if the node had no table for the release
+	reason    string       // why there is no personal model
 	failed    bool
 	notBefore time.Time // earliest time at which new rows trigger retraining
-	loaded    bool      // loaded from disk after a restart, so the rows may have changed
+	// loaded is true if the model was read from disk after a restart. The rows may then have
+	// changed since it was trained.
+	loaded bool
 }
 
 // New returns an Adapter that has no personal models. Call Load to read the saved ones.
@@ -107,8 +119,9 @@ func (a *Adapter) wants(release *model.Model, version uint64) bool {
 }
 
 // Suspend destroys all personal models, and prevents training until resume is called. Every erasure
-// calls Suspend, even if the node has no rows of the customer. Otherwise, a change in predictions
-// would reveal that the node had such rows.
+// calls Suspend, even if the node has no rows of the customer being erased. If the models were
+// destroyed only when such rows exist, a change in predictions would reveal that the node had that
+// customer.
 func (a *Adapter) Suspend() (resume func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -122,8 +135,8 @@ func (a *Adapter) Suspend() (resume func(), err error) {
 	}, a.keepOnly(func(*entry) bool { return false })
 }
 
-// Prune destroys the personal models whose release is no longer in use or whose rows were erased.
-// It also wakes Run to adapt any new releases.
+// Prune destroys each personal model whose release is no longer in use, or whose table has had rows
+// erased. It also wakes Run to train personal models for any new releases.
 func (a *Adapter) Prune() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -140,12 +153,13 @@ func (a *Adapter) isCurrent(e *entry) bool {
 	return used == e.release && !e.isErased()
 }
 
-// isErased reports whether rows were erased or deleted from the entry's table after the entry was
-// created.
+// isErased reports whether rows were erased or deleted from the table after the personal model was
+// trained or loaded.
 func (e *entry) isErased() bool { return e.source != nil && e.source.Erased() }
 
-// keepOnly keeps the entries that the callback selects and removes the others. It destroys every
-// saved model that does not belong to a remaining entry. The caller must hold mu.
+// keepOnly removes from a.entries every training result for which the callback returns false. It
+// then destroys all personal model files except those of the remaining results. The caller must
+// hold a.mu.
 func (a *Adapter) keepOnly(keeps func(*entry) bool) error {
 	next := maps.Clone(*a.entries.Load())
 	maps.DeleteFunc(next, func(_ string, e *entry) bool { return !keeps(e) })
@@ -153,7 +167,8 @@ func (a *Adapter) keepOnly(keeps func(*entry) bool) error {
 	return a.destroyOthers(next)
 }
 
-// put stores an entry, which makes its model available for predictions. The caller must hold mu.
+// put adds a training result to a.entries, which makes its personal model available for
+// predictions. The caller must hold a.mu.
 func (a *Adapter) put(e *entry) {
 	next := maps.Clone(*a.entries.Load())
 	next[e.release.Name] = e

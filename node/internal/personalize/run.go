@@ -21,8 +21,8 @@ const (
 	checkInterval      = 5 * time.Second // how often to look for new rows
 	minRetrainInterval = time.Minute     // minimum time before new rows trigger retraining
 	retryDelay         = 10 * time.Minute
-	// A model is retrained when the number of rows has changed by retrainFraction. After a day, any
-	// change in the rows triggers retraining.
+	// A personal model is retrained when the number of rows has changed by at least
+	// retrainFraction. Once the model is a day old, any change in the rows triggers retraining.
 	retrainFraction = .1
 	day             = 24 * time.Hour
 )
@@ -37,7 +37,10 @@ func (a *Adapter) Run(ctx context.Context) {
 				continue
 			}
 			if e := (*a.entries.Load())[used.Name]; e != nil && !a.isCurrent(e) {
-				_ = a.Prune() // Prune logs errors, and the file's key is already destroyed
+				// The personal model belongs to a replaced release or to erased rows, so destroy
+				// it. Prune logs any error. After an erasure, a leftover file is unreadable anyway,
+				// because its encryption key has been destroyed.
+				_ = a.Prune()
 			}
 			if a.isDue(release) && a.Schedule.PauseReason() == "" && !a.Evaluator.IsBusy() {
 				lowpriority.Run(func() { a.retrain(ctx, used, release) })
@@ -57,7 +60,8 @@ func (a *Adapter) isDue(release *model.Model) bool {
 	switch {
 	case e == nil || e.table != table:
 		return true
-	// ignore notBefore if the clock was set back
+	// Retraining is not due before e.notBefore. That limit is ignored if the current time is
+	// earlier than the last training, because the clock must then have been set back.
 	case table == nil, now.Before(e.notBefore) && !now.Before(e.Time):
 		return false
 	case e.failed || e.source.Err() != nil: // training failed, or rows have expired
@@ -77,8 +81,8 @@ func storedRows(rows *store.Snapshot) int {
 	return rows.Count(store.Train) + rows.Count(store.Validation)
 }
 
-// errYielded cancels training when a round or a release needs the memory, or when the schedule no
-// longer allows training.
+// errYielded cancels the training of a personal model. This happens when a round or the
+// installation of a release needs the memory, or when the schedule no longer allows training.
 var errYielded = errors.New("other work needs the memory, or training is paused")
 
 // retrain trains and serves the personal model of a release. It discards the result if training was
@@ -93,7 +97,9 @@ func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, releas
 		table: a.Evaluator.TableOf(release), reason: "the node has no table for the model"}
 	var err error
 	if e.table != nil {
-		e.source = e.table.Snapshot() // taken before the rows are read, so that no erasure is missed
+		// Take the snapshot before reading any rows, so that it detects every erasure that could
+		// affect the model.
+		e.source = e.table.Snapshot()
 		defer e.source.Close()
 		e.Stored = storedRows(e.source)
 		err = a.Schedule.UntilPause(ctx, func(ctx context.Context) error {
@@ -107,7 +113,9 @@ func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, releas
 	defer a.mu.Unlock()
 	if ctx.Err() != nil || errors.Is(err, schedule.ErrPaused) || !a.isCurrent(e) ||
 		e.source != nil && e.source.Err() != nil {
-		return // training is still due and will be retried
+		// The result is incomplete or out of date, so discard it. Run will train the model again if
+		// it is still needed.
+		return
 	}
 	if err != nil {
 		a.Log.Warn("cannot train the personal model",
@@ -121,8 +129,8 @@ func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, releas
 	}
 }
 
-// begin registers the function that cancels the next training run, and reports whether training may
-// start.
+// begin stores the function that Suspend calls to cancel the training that is about to start. It
+// returns false if training is currently suspended.
 func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -16,9 +16,10 @@ import (
 )
 
 // A personal model is saved in personal-NAME.choir, where NAME is the hex-encoded model name. The
-// table destroys the file's encryption key whenever it destroys a row. No copy of the file is
-// therefore readable after an erasure, a deleted import or a dropped table, even if these happen
-// while the node is stopped.
+// file is encrypted with a key that belongs to the model's table, and the table destroys that key
+// whenever it destroys a row. Every copy of the file therefore becomes unreadable when a customer
+// is erased, an import is deleted or the table is dropped. This is true even if the node is stopped
+// at the time.
 const (
 	filePrefix = "personal-"
 	fileSuffix = ".choir"
@@ -27,10 +28,12 @@ const (
 // savedModel is the content of a personal model's file.
 type savedModel struct {
 	Release inference.ModelInUse
-	Model   *personal.Model // nil if the federated model is served; no file is written then
-	Time    time.Time       // when the training rows were read
-	Rows    int             // number of rows that the model was trained on
-	Stored  int             // number of training and validation rows in the table at Time
+	// Model is nil if no personal model could be trained. The node then serves the federated model
+	// and writes no file.
+	Model  *personal.Model
+	Time   time.Time // when the training rows were read
+	Rows   int       // number of rows that the model was trained on
+	Stored int       // number of training and validation rows in the table at Time
 }
 
 func fileName(model string) string {
@@ -73,8 +76,8 @@ func (a *Adapter) load(used inference.ModelInUse) {
 	}
 }
 
-// save writes an entry's file, or removes the file if the entry has no model. The caller must hold
-// mu.
+// save writes the personal model in e to its file. If e has no model, save destroys any earlier
+// file instead. The caller must hold a.mu.
 func (a *Adapter) save(e *entry) error {
 	if e.Model == nil {
 		return a.destroyOthers(*a.entries.Load())
@@ -92,7 +95,8 @@ func (a *Adapter) destroyOthers(entries map[string]*entry) (err error) {
 	for name, e := range entries {
 		kept[fileName(name)] = e.Model != nil
 	}
-	names, _ := fs.Glob(os.DirFS(a.Dir), filePrefix+"*"+fileSuffix) // the pattern is well formed
+	// Glob fails only for a malformed pattern
+	names, _ := fs.Glob(os.DirFS(a.Dir), filePrefix+"*"+fileSuffix)
 	for _, name := range names {
 		if !kept[name] {
 			err = errors.Join(err, shred.File(filepath.Join(a.Dir, name)))

@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Status reports whether a personal model is served for a release that has personal models enabled.
+// Status describes which model a node serves for a release that has personal models enabled: the
+// personal model, or the federated model as a fallback.
 type Status struct {
 	Model   string `json:"model"`
 	Release uint64 `json:"release"`

@@ -61,14 +61,16 @@ func (p Rules) AllowsUpdates(job mechanism.Masks) error {
 	return nil
 }
 
-// AllowsSchema applies only to a node with pinned peers. It returns an error if the job's schema is
-// narrower than the table's, meaning that it has smaller ranges or fewer categories. A narrower
-// schema is allowed if the node owner has declared it or has imported rows with it.
+// AllowsSchema returns an error if the job's schema is narrower than the table's, meaning that it
+// has smaller ranges or fewer categories. A narrower schema is allowed if the node owner has set it
+// on the table or has imported rows with it. The check applies only to a node with pinned peers.
 //
-// An update's weight is public and counts the rows that fit the job's schema. A coordinator that
-// could choose ranges and categories freely could therefore query how many rows fall within them.
-// Ranges and categories that the table has added automatically from its rows are ignored, because
-// the node would otherwise drop out of its jobs whenever the table grew.
+// The reason is that an update's weight is public, and is based on the number of rows that fit the
+// job's schema. A coordinator that could choose ranges and categories freely could therefore find
+// out how many rows fall within them.
+//
+// The comparison ignores ranges and categories that the table has added automatically to fit new
+// rows. Otherwise the node would drop out of its jobs whenever that happened.
 func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 	if own := table.Schema(); !p.pinned() || !own.Grow && !isNarrower(job, own) || table.Declares(job) {
 		return nil
@@ -97,10 +99,15 @@ func isNarrower(s, own *schemas.Schema) bool {
 func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Demand, err error) {
 	m := p.Masks()
 	if p.pinned() && job.Noise == mechanism.SharedNoise {
-		m = mechanism.MasksOf(job) // the pinned peers alone must contribute all of the required noise
+		// With shared noise, each member of a group adds only part of the noise. The node trusts
+		// only its pinned peers to do so, and therefore requires enough of them to meet the job's
+		// own settings.
+		m = mechanism.MasksOf(job)
 	}
 	d.HideAmong, d.Colluders = m.HideAmong, m.Colluders
-	if p.MaxShare > 0 { // with fewer than 1/MaxShare nodes, even equal weights exceed the limit
+	// Require a sum of at least 1/MaxShare nodes. With fewer nodes, this node's fraction of the sum
+	// would exceed MaxShare even if all weights were equal.
+	if p.MaxShare > 0 {
 		d.HideAmong = max(d.HideAmong, min(int(math.Ceil(1/p.MaxShare)), secagg.MaxGroup-d.Colluders))
 	}
 	if !p.pinned() {
@@ -126,9 +133,9 @@ func (p Rules) AdmitMasks(job fedavg.Privacy, key ed25519.PublicKey) error {
 	return checkPeerCount(d)
 }
 
-// checkPeerCount returns an error if too few peers are pinned for any group to satisfy the policy.
-// Each unpinned member counts as a colluder and raises the threshold by one. Adding unpinned
-// members therefore never helps a group to reach the threshold.
+// checkPeerCount returns an error if the node pins too few peers for any secure aggregation group
+// to satisfy its policy. Unpinned nodes cannot make up the difference. Each one is treated as a
+// colluder, and so raises the number of members that the group needs by one.
 func checkPeerCount(d secagg.Demand) error {
 	if need := d.HideAmong + d.Colluders - 1; d.Peers != nil && len(d.Peers) < need {
 		return Forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers lists "+

@@ -53,10 +53,10 @@ type Policy struct {
 	MaxShare float64 `json:"max_share,omitempty" yaml:"max_share" usual:"no limit"`
 }
 
-// Overlap returns how to handle an import that has no key column and overlaps an earlier import.
-// The argument is the node owner's setting. If that setting is empty and the policy requires
-// differential privacy, such imports are rejected, because each copy of a row would spend epsilon
-// again.
+// Overlap returns how to handle an import that has no key column and overlaps an earlier import. It
+// normally returns its argument, which is the node owner's setting. If that setting is empty and
+// the policy requires differential privacy, it returns store.OverlapRefuse. Otherwise a row could
+// be stored twice, and each copy would spend privacy budget.
 func (p Policy) Overlap(chosen store.Overlap) store.Overlap {
 	if chosen == "" && Rules(p).Protects() {
 		return store.OverlapRefuse
@@ -82,7 +82,8 @@ func (p Rules) NeedsKeys() bool {
 // DeltaOrDefault returns the policy's delta, or 1e-5 if it is not set.
 func (p Rules) DeltaOrDefault() float64 { return cmp.Or(p.Delta, 1e-5) }
 
-// TrustsPeers reports whether the policy relies on the noise that pinned peers add.
+// TrustsPeers reports whether the node's privacy accounting assumes that its pinned peers add their
+// share of the differential privacy noise.
 func (p Rules) TrustsPeers() bool { return p.Noise == mechanism.SharedNoise }
 
 // Check validates the policy and returns an error for the first invalid field.
@@ -122,7 +123,8 @@ func (p Rules) Allows(job *choirv1.JobSpec, privacy fedavg.Privacy) error {
 		return refusal.Public(reasons.PolicyCohort, p.MinimumCohort, job.MinimumCohort)
 	case p.Protects() && !privacy.Protects():
 		return Forbidden("requires protect: example")
-	// epsilons for different privacy units are not comparable
+	// The job must protect the same unit as the policy: either single rows, or users identified by
+	// the same column. An epsilon for one unit cannot be compared with a budget for another.
 	case p.Protects() && privacy.User != p.User:
 		return Forbidden("requires the privacy setting user: %q, but the job has user: %.60q",
 			p.User, privacy.User)

@@ -16,12 +16,11 @@ const MaxReason = 200
 // Error explains why the node declined a task or rejected a release.
 type Error struct {
 	Text string // detailed message for the node owner
-	// Public is the reason that is sent to the coordinators. It reveals nothing about any protected
-	// row. The most that it reveals about the number of rows is that there are fewer than the job
-	// needs.
+	// Public is the reason that is sent to the coordinators. It reveals nothing about the content
+	// of any protected row. At most, it reveals that the node has fewer rows than the job needs.
 	Public *reasons.Reason
-	// Preparing is true if the condition is temporary and clears without intervention, so rounds
-	// may wait for the node.
+	// Preparing is true if the node is only temporarily not ready, for example because it is still
+	// downloading a text encoder. Rounds may then wait for the node.
 	Preparing bool
 }
 
@@ -43,8 +42,9 @@ func (e *Error) Shortened() *Error {
 	return &Error{e.Text, e.Public.Shorten(MaxReason), e.Preparing}
 }
 
-// Because attaches a public reason to err without changing its message. It returns nil if err is
-// nil. If err already has a public reason, that reason takes precedence.
+// Because wraps err with a reason that may be sent to the coordinators, without changing the
+// error's message. It returns nil if err is nil. If err already carries such a reason, the existing
+// reason takes precedence.
 func Because(err error, public reasons.Code, args ...any) error {
 	if err == nil {
 		return nil

@@ -12,13 +12,13 @@ import (
 // basisRetryInterval is the delay before fetchBases retries a failed request.
 const basisRetryInterval = 10 * time.Minute
 
-// fetchBases requests the missing acceptance.Basis of each release in use. A Basis determines which
-// rows are used to evaluate the release. It is missing if an older version of choir fetched the
-// release, or if the results file was lost. fetchBases returns the maximum time until it should be
-// called again.
+// fetchBases asks the coordinators for the acceptance.Basis of each served release that lacks one.
+// A Basis determines which rows are used to evaluate the release. It is missing if an older version
+// of choir fetched the release, or if the file of evaluation results was lost. fetchBases returns
+// the maximum time until it should be called again.
 //
-// A node with privacy-protected rows waits for the next release instead, because the request would
-// reveal which release it serves.
+// A node with privacy-protected rows sends no request, because the request would reveal which
+// release it serves. It gets a Basis with the next release instead.
 func (f *Follower) fetchBases(ctx context.Context) (wait time.Duration) {
 	wait = math.MaxInt64
 	for _, used := range f.Server.InUse() {

@@ -18,7 +18,8 @@ func (f *Follower) trackCanaries(canaries []*choirv1.ReleaseRef) {
 	f.Server.Measure(versions)
 }
 
-// CanarySums converts the result of Servings to messages for the coordinators.
+// CanarySums returns the statistics on prediction requests with which the coordinators assess
+// canary releases. It converts the result of Servings to protocol messages.
 func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 	if f.Server == nil {
 		return nil
@@ -31,12 +32,12 @@ func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 	return out
 }
 
-// Servings returns the serving statistics that may be sent to the coordinators.
+// Servings returns the statistics on prediction requests that may be sent to the coordinators.
 //
-// If a node rejects a release because it performs worse, that reveals information about the node's
-// rows. Such a node therefore reports that it serves the rejected release and has received no
-// requests. A node that is not allowed to report metrics also reports no requests, because these
-// statistics have no noise added.
+// If the node has rejected a release for performing worse on its rows, disclosing that would reveal
+// information about those rows. The node therefore reports that it serves the rejected release and
+// has received no requests. It also reports no requests if it is not allowed to send metrics,
+// because these statistics are not protected by noise.
 func (f *Follower) Servings() []inference.Serving {
 	all := f.Server.Servings()
 	for i, s := range all {

@@ -19,15 +19,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A release contains only the layers that follow the text encoders, and refers to the encoders by
-// digest. Encoders are downloaded in the background. In the meantime the offered release waits, and
-// other releases can be installed.
+// A release does not contain its text encoders. It contains only the layers that follow them, and
+// refers to each encoder by digest. The node downloads missing encoders in the background. The
+// installation of the release waits for that download, and other releases can be installed in the
+// meantime.
 
-// awaitCheckInterval is how often the follower checks whether a waiting offer can proceed.
+// awaitCheckInterval is how often the Follower checks whether a release that is waiting for its
+// text encoders can be installed.
 const awaitCheckInterval = 2 * time.Second
 
-// awaitError suspends the installation of an offered release until its changed callback returns
-// true. In the meantime, the node sends no requests for that release to the coordinators.
+// awaitError reports that a release cannot be installed yet because its text encoders are not
+// available. The installation is retried once the changed callback returns true. Until then, the
+// node does not request the release from the coordinators again.
 type awaitError struct {
 	error
 	changed func() bool
@@ -40,13 +43,15 @@ func isAwaiting(err error) bool {
 	return is
 }
 
-// awaitEncoders returns nil if the encoders of an offered release are ready. Otherwise it returns
-// an error that wraps an awaitError.
+// awaitEncoders returns nil if the text encoders that a new release needs are ready. Otherwise it
+// returns an error that wraps an awaitError, which postpones the installation.
 func (f *Follower) awaitEncoders(m *model.Model) error {
 	if !vectors.NeedsEncoder(m.Schema) {
 		return nil
 	}
-	head := &model.Model{Name: m.Name, Schema: m.Schema} // avoids keeping the weights in memory
+	// The callback below outlives this call. Give it a copy of the model without parameters, so
+	// that it does not keep them in memory.
+	head := &model.Model{Name: m.Name, Schema: m.Schema}
 	err := f.requestEncoders(head)
 	if err == nil {
 		return nil
@@ -103,7 +108,8 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		textvalue.PutText(row[from:to], "a self-test")
 	}
 	_, err := f.Trainer.Encoders.EncodeRows(m.Schema, []schemas.Row{row})
-	// a missing encoder is temporary, so allow a retry
+	// A missing encoder will be downloaded again. Return that error without marking it as
+	// permanent, so that the installation is retried.
 	if err == nil || errors.Is(err, encodercache.ErrMissing) {
 		return err
 	}
@@ -111,10 +117,12 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		reasons.SelfTestFailed))
 }
 
-// keepEncoders marks the encoders of a release as needed by its model. If the alone argument is
-// true, they replace the model's previous encoders. Otherwise both sets are kept. Callers keep both
-// if the choice between the releases depends on privacy-protected rows, so that neither memory
-// usage nor a later download reveals the choice.
+// keepEncoders tells the encoder cache to keep the text encoders that release m needs. If alone is
+// true, the encoders of the model's earlier releases are no longer kept. Otherwise the cache keeps
+// both.
+//
+// Callers pass false if privacy-protected rows determine whether the old or the new release is
+// served. Neither memory usage nor a later download can then reveal which release the node chose.
 func (f *Follower) keepEncoders(m *model.Model, alone bool) {
 	k, digests := f.Trainer.Encoders, encodercache.Digests(m.Schema)
 	if k == nil {
@@ -139,8 +147,10 @@ func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	return err
 }
 
-// pruneEncoders marks encoders as no longer needed if their offer has been installed or permanently
-// rejected, or if their model has no saved release.
+// pruneEncoders tells the encoder cache which text encoders are no longer needed. An encoder that
+// was requested for a new release is no longer needed for that purpose once the release is
+// installed or permanently rejected. An encoder that was kept for a model is no longer needed if
+// the node does not serve the model or has no release of it.
 func (f *Follower) pruneEncoders() {
 	k := f.Trainer.Encoders
 	if k == nil {
@@ -168,7 +178,8 @@ func (f *Follower) isInUse(model string) bool {
 	return inUse
 }
 
-// wakeAwaiting requeues a waiting offer if its wait is over or its release was recalled. It returns
+// wakeAwaiting checks the releases whose installation is waiting for text encoders. It queues such
+// a release again if the state of its encoders has changed or the release was recalled. It returns
 // the time until it should be called again.
 func (f *Follower) wakeAwaiting() (wait time.Duration) {
 	wait = maxRefetchDelay
@@ -187,7 +198,7 @@ func (f *Follower) wakeAwaiting() (wait time.Duration) {
 	return wait
 }
 
-// requeue queues an offer for another attempt.
+// requeue marks a pending release as ready for another installation attempt.
 func (o *offers) requeue(ref *choirv1.ReleaseRef) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -1,8 +1,8 @@
-// Package releases installs released models in a node's prediction server. Coordinators offer
-// releases in their replies to polls. A Follower verifies each release against the audit log, then
-// downloads, tests, saves and activates it. It also carries out recall orders, and reports to the
-// coordinators which releases the node serves, without revealing anything about privacy-protected
-// rows.
+// Package releases installs released models in a node's prediction server. Coordinators announce
+// new releases in their replies to the node's polls; this package calls such an announcement an
+// offer. A Follower verifies each offered release against the audit log, then downloads, tests,
+// saves and activates it. It also carries out recall orders, and reports to the coordinators which
+// releases the node serves. These reports reveal nothing about privacy-protected rows.
 package releases
 
 import (
@@ -36,42 +36,54 @@ type Config struct {
 
 // Deps holds the dependencies of a Follower.
 type Deps struct {
-	Server    *inference.Server // if nil, offered releases are not installed
-	Client    *transport.Client
-	Witness   *witness.Witness
-	Recalls   func() []*audit.Order // returns all recall orders that the node has verified
-	Cache     *blobs.Cache
-	Trainer   *training.Trainer // runs external models and reports whether rows are protected
+	// Server is the node's prediction server. If it is nil, no releases are installed.
+	Server  *inference.Server
+	Client  *transport.Client
+	Witness *witness.Witness
+	Recalls func() []*audit.Order // returns all recall orders that the node has verified
+	Cache   *blobs.Cache
+	// Trainer runs external models, and reports whether the node's rows are privacy-protected.
+	Trainer   *training.Trainer
 	Evaluator *acceptance.Evaluator
 	Paused    func() bool // reports whether the schedule currently forbids training
 	// MayReport reports whether a release's metrics may currently be sent to the coordinators.
 	MayReport func(model string, version uint64) bool
 
 	Log      *slog.Logger
-	Refusals interface{ Inc() }                                 // counts rejected releases
-	Released func(model string, version uint64, variant string) // called on activation; may be nil
-	// Changed destroys data derived from releases that are no longer in use, and logs its own
-	// errors. It may be nil.
+	Refusals interface{ Inc() } // counts rejected releases
+	// Released is called when the node starts to serve a new release. It may be nil.
+	Released func(model string, version uint64, variant string)
+	// Changed is called after a release has been replaced or recalled. It destroys data that was
+	// derived from the old release, such as a personal model, and logs its own errors. It may be
+	// nil.
 	Changed func() error
 }
 
-// Follower installs the releases that coordinators offer. It is safe for concurrent use, except
-// that FinishRecalls, LoadSaved and Apply must not be called while the goroutine from Start is
-// running.
+// Follower installs the releases that coordinators announce to the node. It is safe for concurrent
+// use, except that FinishRecalls, LoadSaved and Apply must not be called while the goroutine from
+// Start is running.
 type Follower struct {
 	Config
 	Deps
 	offers offers
 
 	// The remaining fields are used only by the goroutine that installs releases.
-	warned  map[string]bool   // warnings that have already been logged
-	fetched map[string][]byte // per model, a downloaded release that is not yet installed
-	sizes   map[[32]byte]size // memory usage of downloaded files, by blob id
-	loading map[string]int64  // per model, the memory that is budgeted for loading it
+	warned map[string]bool // warnings that have already been logged
+	// fetched caches the downloaded file of a release that is not installed yet, so that a retry
+	// need not download it again. It is keyed by model name.
+	fetched map[string][]byte
+	// sizes caches the memory needed to load and serve each downloaded model file, keyed by blob
+	// id.
+	sizes map[[32]byte]size
+	// loading holds the memory in bytes that is needed to load each model's release, keyed by model
+	// name.
+	loading map[string]int64
 
-	compared      map[string]comparison // per model, the last test of its rejected release
-	retried       time.Time             // when retryRefused last checked for new rows
-	basisFailedAt map[string]time.Time  // per model, when fetchBases last failed
+	// compared records the last evaluation of each release that was rejected for performing worse
+	// than the one in use. It is keyed by model name.
+	compared      map[string]comparison
+	retried       time.Time            // when retryRefused last checked for new rows
+	basisFailedAt map[string]time.Time // when fetchBases last failed, keyed by model name
 }
 
 // New returns a Follower. Call Start to run it.
@@ -88,15 +100,17 @@ func (f *Follower) serves(model string) bool {
 	return f.Models == nil || slices.Contains(f.Models, model)
 }
 
-// HandlePollReply processes the offers and canaries in a poll reply. The first argument holds the
-// model versions that the node reported in the poll.
+// HandlePollReply queues the new releases that a poll reply announces, and starts collecting
+// statistics for the canary releases that it lists. The first argument holds the model versions
+// that the node reported in the poll.
 func (f *Follower) HandlePollReply(named map[string]uint64, reply *choirv1.PollReply) {
 	f.offers.update(named, reply, f.rosterVersion())
 	f.trackCanaries(reply.Canaries)
 }
 
-// OnChange registers cancel to be called when the release information in the current poll becomes
-// outdated. It replaces any previously registered function.
+// OnChange sets the function that cancels the node's current poll. The Follower calls it when the
+// release versions or reports in that poll have become outdated, so that the node polls again. The
+// function replaces any earlier one.
 func (f *Follower) OnChange(cancel func()) { f.offers.onChange(cancel) }
 
 // HasQueued reports whether any release is queued for installation.
@@ -110,10 +124,13 @@ func (f *Follower) rosterVersion() uint64 {
 	return roster.Version
 }
 
-// Versions returns, for each model, the latest version that the node already has or does not need
-// to be offered again.
+// Versions returns the version of each model to report in a poll. Coordinators then announce only
+// newer releases. The result covers the releases that the node serves, has rejected or is still
+// trying to install.
 func (f *Follower) Versions() map[string]uint64 {
-	all, _ := f.offers.list() // read first, because an offer is removed only after the server has it
+	// List the pending releases before the served ones. An installed release leaves the pending
+	// list only once it is being served, so this order misses none.
+	all, _ := f.offers.list()
 	versions := map[string]uint64{}
 	if f.Server != nil {
 		versions = f.Server.Versions()
@@ -126,7 +143,7 @@ func (f *Follower) Versions() map[string]uint64 {
 	return versions
 }
 
-// Start installs offered releases in the background until ctx is cancelled or stop is called. It
+// Start installs new releases in the background until ctx is cancelled or stop is called. It
 // installs nothing if there is no prediction server.
 func (f *Follower) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -142,8 +159,8 @@ func (f *Follower) Start(ctx context.Context) (stop func()) {
 	}
 }
 
-// followNext installs the next queued offer. If there is none, it does periodic maintenance and
-// waits.
+// followNext installs the next queued release. If none is queued, it does periodic maintenance and
+// then waits for more work.
 func (f *Follower) followNext(ctx context.Context) {
 	ctx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
@@ -169,8 +186,9 @@ func (f *Follower) followNext(ctx context.Context) {
 	}
 }
 
-// betweenDownloads interrupts any release download in progress, and calls do before the next
-// download starts. Only one call may run at a time.
+// betweenDownloads runs the do function on the goroutine that installs releases, and returns its
+// error. It first interrupts any download in progress, and the function runs before the next
+// download starts. Only one call to betweenDownloads may be active at a time.
 func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error {
 	if f.Server == nil {
 		return do()
@@ -195,14 +213,16 @@ var errNoSchema = refusal.New("the model's inputs are unknown without a schema; 
 	"the job, with keep: true on any text column whose raw text the trainer needs",
 	reasons.ReleaseLacksSchema)
 
-// Apply downloads and installs a release. It reports whether the release is settled, which means
-// that it is either in use or permanently unusable, and will not be fetched again.
+// Apply downloads and installs a release. It returns true if the release need not be fetched again,
+// because it is now either in use or permanently unusable.
 func (f *Follower) Apply(ctx context.Context, ref *choirv1.ReleaseRef) (settled bool) {
 	err := f.adopt(ctx, ref)
 	settled = err == nil || transport.IsPermanent(err)
 	switch {
 	case !settled && ctx.Err() != nil:
-		return false // the offer stays queued
+		// The installation was interrupted. The release stays in the queue and is tried again
+		// later.
+		return false
 	case errors.Is(err, errNoSchema):
 		f.Log.Info("release not served: "+errNoSchema.Text, "model", ref.Model)
 	case errors.Is(err, encodercache.ErrMissing):
@@ -211,8 +231,8 @@ func (f *Follower) Apply(ctx context.Context, ref *choirv1.ReleaseRef) (settled 
 		f.Refusals.Inc()
 		f.warnOnce(ref, "release rejected; the previous release stays in use", "error", err)
 	}
-	// Do not skip a release permanently for lack of memory or of an encoder, because both can be
-	// temporary.
+	// After a permanent error, mark the release as skipped so that it is not downloaded again. A
+	// lack of memory and a missing text encoder are exceptions, because both may be resolved later.
 	if transport.IsPermanent(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) {
 		f.Server.Skip(ref.Model, ref.Version)
 	}

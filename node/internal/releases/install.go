@@ -101,9 +101,10 @@ func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 	if body := f.fetched[rel.Model]; blob.ID(body) == v.Blob {
 		return body
 	}
-	// A rollback may restore the model that the node already serves. A node with privacy-protected
-	// rows downloads the model anyway. Skipping the download would reveal that the node had
-	// rejected the release that is being rolled back.
+	// A rollback may restore the model that the node already serves, in which case the saved file
+	// can be reused. However, a node with privacy-protected rows downloads the file anyway.
+	// Skipping the download would reveal that the node had rejected the newer release and kept the
+	// old one.
 	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.ProtectsRows() {
 		return body
 	}
@@ -111,9 +112,9 @@ func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 	return body
 }
 
-// fetchRelease returns the file of a variant, and reserves the given number of bytes of memory
-// until done is called. The reservation can block tasks, so it is released while the file is
-// downloaded to disk.
+// fetchRelease returns the model file of a variant, downloading it if necessary. It reserves the
+// given number of bytes of memory until the caller calls done. The reservation can block training
+// tasks, so fetchRelease gives it up while the file is being downloaded to disk.
 func (f *Follower) fetchRelease(
 	ctx context.Context, rel *audit.Released, v *audit.Variant, bytes int64,
 ) (body []byte, done func(), err error) {
@@ -125,7 +126,10 @@ func (f *Follower) fetchRelease(
 	}
 	disk, name := f.transfers(rel.Model), hex.EncodeToString(v.Blob[:])
 	disk.KeepOnly(name)
-	if f.pool().Budget().Explicit { // without a configured memory limit, reservations never block
+	// If a memory limit is configured, give up the reserved memory while downloading to disk, so
+	// that training tasks can run. Without a limit this is unnecessary, because reservations never
+	// block.
+	if f.pool().Budget().Explicit {
 		p := &transport.Prefetch{ID: v.Blob[:], Disk: disk, Size: int(v.Bytes),
 			Written: len(disk.Read(name)), Omit: len(f.Cache.FrozenTensors(rel.Job))}
 		done()
@@ -166,9 +170,9 @@ func (f *Follower) variantOf(rel *audit.Released) (*audit.Variant, error) {
 	return nil, transport.Permanent(fmt.Errorf("the release has no variant %s", f.Variant))
 }
 
-// committed verifies a release's inclusion proof and returns its audit record. The proof must show
-// that the record is in a log signed by a majority of the coordinators in the node's roster, so a
-// single coordinator cannot forge it.
+// committed verifies the proof that a release is in the audit log, and returns the release's audit
+// record. A majority of the coordinators in the node's roster must have signed that log, so a
+// single coordinator cannot forge a release.
 func (f *Follower) committed(
 	ctx context.Context, proof []byte, ref *choirv1.ReleaseRef,
 ) (*audit.Released, error) {
@@ -191,10 +195,12 @@ func (f *Follower) committed(
 type candidate struct {
 	*choirv1.ReleaseRef
 	body     []byte
-	variant  string // empty if kept is true
+	variant  string // name of the downloaded variant; empty if the file is from refusedPath
 	basis    acceptance.Basis
 	rollback bool
-	kept     bool // the release was rejected earlier, and its file is at refusedPath
+	// kept is true if the node rejected this release earlier and is now evaluating it again. The
+	// file is then already on disk, at refusedPath.
+	kept bool
 }
 
 // install tests, saves and activates a verified model file. It rejects a model that performs worse
@@ -227,8 +233,8 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	} else if err != nil {
 		return err
 	}
-	// Write the file before evaluating the model, so that a disk-full error reveals nothing about
-	// the rows.
+	// Write the file before evaluating the model on the node's rows. If it were written only after
+	// passing the evaluation, a disk-full error would reveal that result to the coordinators.
 	id, path := blob.ID(body), f.savedPath(m.Name, m.Variant)
 	staged := f.refusedPath(m.Name)
 	if !c.kept {
@@ -238,8 +244,10 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 			return err
 		}
 		defer os.Remove(staged)
-		// Do not mark a previously rejected release as verified again. A later release may already
-		// be verified, and reporting an earlier version would reveal the rejection.
+		// A node with protected rows reports the version recorded here instead of the one that it
+		// serves. Record it only for a new download, not when a rejected release is evaluated
+		// again. A later version may have been recorded since, and going back to an earlier one
+		// would reveal the rejection.
 		f.offers.markVerified(ref)
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
@@ -252,17 +260,21 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	if worse == nil {
 		f.Evaluator.NotifyChange(m)
 	}
-	// a recall may have arrived by now
+	// Check again for a recall order, because one may have arrived while the release was being
+	// downloaded and evaluated.
 	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil {
 		return errors.Join(err, shred.File(staged))
 	}
 	if worse != nil {
 		f.compared[m.Name] = comparison{rows: rows, at: time.Now()}
-		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // Follower.retry copes if this fails
+		// Keep the rejected file so that it can be evaluated again later. The error can be ignored,
+		// because Follower.retry handles a missing file.
+		_ = osfile.Rename(staged, f.refusedPath(m.Name))
 		return worse
 	}
 	f.Evaluator.RecordServing(m, c.basis)
-	// If a crash undoes the rename, the node downloads the release again.
+	// The directory is not synced here. If a crash undoes the rename, the node downloads the release
+	// again.
 	if err := osfile.Rename(staged, path); err != nil {
 		return err
 	}
@@ -274,9 +286,10 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	return nil
 }
 
-// verify returns an error if a model fails its self-test, predicts a different label or performs
-// worse than the one in use. Each of these tests creates a predictor. Before each test, verify
-// frees the memory that the model file or the previous predictor used.
+// verify returns an error if a model fails its self-test. Unless the release is a rollback, it also
+// returns an error if the model predicts a different label column than the one in use, or performs
+// worse. The self-test and the comparison each allocate a predictor. To limit peak memory, verify
+// frees unused memory before each of them.
 func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	collect := func() { f.pool().Budget().Collect(s.Served) }
 	collect()

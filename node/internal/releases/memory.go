@@ -20,16 +20,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Served models count towards the node's memory limit, and this accounting affects what the node
-// downloads, declines and reports. The node's rows determine whether it accepts a new release or
-// keeps the old one. If the rows are privacy-protected, the accounting must not reveal that choice.
-// Each model is therefore counted at the size of the largest release that the node might be
-// serving.
+// Served models count towards the node's memory limit. Coordinators can observe this accounting
+// indirectly, because it affects what the node downloads, declines and reports. Whether the node
+// accepts a new release or keeps the old one depends on its rows. If the rows are
+// privacy-protected, the accounting must not reveal that choice. Each model is then counted at the
+// size of the largest release that the node might be serving.
 
 type size = acceptance.Size
 
-// sizeOf returns the memory usage of the model in a file. During loading, memory first holds the
-// model and its file. It then holds the model and one predictor at a time.
+// sizeOf returns the memory that is needed to load and to serve the model in a file. Loading has
+// two phases, and the larger one counts. The first needs the decoded model and its file. The second
+// needs the decoded model and one predictor.
 func sizeOf(file []byte) (size, error) {
 	m, err := model.MemoryOf(file)
 	predictor := m.Predictor + m.Workspace
@@ -39,8 +40,9 @@ func sizeOf(file []byte) (size, error) {
 // minSize returns a lower bound on the memory usage of a model file of the given size.
 func minSize(bytes int64) size { return size{Served: bytes, Loading: 2 * bytes} }
 
-// estimateSize returns an upper estimate of the memory usage of a release's variant. A pruned file
-// omits its zeros, so its estimate also uses the size of the float32 variant.
+// estimateSize returns an upper estimate of the memory that a release's variant needs, before its
+// file is downloaded. The file of a pruned variant omits zero weights and so understates the
+// memory. Its estimate therefore also uses the size of the float32 variant.
 func estimateSize(rel *audit.Released, v *audit.Variant) size {
 	bytes := int64(v.Bytes)
 	for _, whole := range rel.Variants {
@@ -48,15 +50,16 @@ func estimateSize(rel *audit.Released, v *audit.Variant) size {
 			bytes = max(bytes, int64(whole.Bytes)/4)
 		}
 	}
-	bytes = 2*bytes + bytes/8 + min(16*bytes, 4<<20) // the last term covers the schema and workspace
+	// The last term allows for the model's schema and for the scratch memory that predictions need.
+	bytes = 2*bytes + bytes/8 + min(16*bytes, 4<<20)
 	return size{Served: bytes, Loading: bytes}
 }
 
 func (f *Follower) pool() *examples.Pool { return f.Evaluator.Examples }
 
-// memoryNeeded returns the total memory for all models while a release of the given model is
-// loading. If the successor argument is true, the total also leaves enough memory to load the next
-// release while this release is served.
+// memoryNeeded returns the total memory that all served models need while a release of size s is
+// being loaded for the named model. If successor is true, the total is also enough to load a future
+// release of the same size while this one is being served.
 func (f *Follower) memoryNeeded(model string, s size, successor bool) int64 {
 	own, others := f.pool().Served(model)
 	if successor {
@@ -72,9 +75,10 @@ func (f *Follower) fits(model string, s size, successor bool) bool {
 // errTooLarge indicates that a variant does not fit in the node's memory.
 var errTooLarge = errors.New("the release does not fit in the node's memory")
 
-// tryVariants passes the preferred variant of a release to the callback, and then smaller ones,
-// until one fits in memory. Every variant except the smallest must also leave enough memory to load
-// the next release, so that a node does not alternate between variants.
+// tryVariants calls the take callback with the preferred variant of a release. If the callback
+// returns errTooLarge, it tries the smaller variants, from largest to smallest. A variant fits only
+// if it also leaves enough memory to load the next release. Otherwise the node would alternate
+// between variants from one release to the next. The smallest variant is exempt from this rule.
 func (f *Follower) tryVariants(
 	rel *audit.Released, wanted *audit.Variant, take func(v *audit.Variant, successor bool) error,
 ) error {
@@ -119,8 +123,10 @@ func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *example
 
 // memoryShortage describes a release or variant that the node lacks the memory to serve.
 type memoryShortage struct {
-	text     string // message for the node owner
-	fallback string // message for operators; set only if the node serves a smaller variant
+	text string // message for the node owner
+	// fallback is the message for operators. It is set only if the node serves a smaller variant
+	// instead.
+	fallback string
 }
 
 func (f *Follower) recordFallback(rel *audit.Released, taken, wanted *audit.Variant) {
@@ -151,9 +157,10 @@ func (f *Follower) Shortages() (texts []string) {
 // maxSizes is the maximum number of entries in Follower.sizes.
 const maxSizes = 256
 
-// fetchFitting returns the file of a variant, and reserves the memory to load it until done is
-// called. The exact memory usage is known only from the file, so it checks an estimate before the
-// download and the exact size afterwards.
+// fetchFitting returns the file of a variant, or errTooLarge if the variant does not fit in memory.
+// It reserves the memory to load the file until the caller calls done. The exact memory usage is
+// known only from the file's contents, so fetchFitting checks a lower bound before the download and
+// the exact size afterwards.
 func (f *Follower) fetchFitting(
 	ctx context.Context, rel *audit.Released, v *audit.Variant, successor bool,
 ) (body []byte, done func(), err error) {
@@ -169,7 +176,9 @@ func (f *Follower) fetchFitting(
 		return nil, nil, err
 	}
 	if s, err = sizeOf(body); err != nil {
-		return body, done, nil // install reports the error in the file
+		// The file is malformed. Return it without an error, because Follower.install detects and
+		// reports the problem.
+		return body, done, nil
 	}
 	if len(f.sizes) >= maxSizes {
 		clear(f.sizes)
@@ -186,12 +195,12 @@ func (f *Follower) fetchFitting(
 	return body, done, err
 }
 
-// heldCheckInterval is how often claim checks whether masked rounds still hold the memory that it
-// needs.
+// heldCheckInterval is how often Follower.claim checks whether updates in masked rounds still
+// occupy the memory that is needed to load a release.
 const heldCheckInterval = 100 * time.Millisecond
 
-// claim waits for and reserves the memory to load a release. Updates that are waiting for secure
-// aggregation have priority.
+// claim reserves the memory to load a release, until the caller calls done. If updates that are
+// waiting to be masked occupy too much memory, it waits for them to free it.
 func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err error) {
 	if done, err = f.pool().Claim(ctx, bytes, nil); err != nil {
 		return nil, err
@@ -208,10 +217,12 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 	}
 }
 
-// countCandidate charges a new release's memory to the budget before the release is evaluated on
-// the node's rows. The charge must then stay the same whether the release is accepted or rejected.
-// This applies only if the rows are privacy-protected and a release is already in use. Otherwise
-// countCandidate does nothing and returns false.
+// countCandidate keeps the node's memory accounting from revealing whether it accepts a new
+// release. Call it before evaluating the release. It accounts for the model at the larger of the
+// old and the new release's size, whichever is served afterwards.
+//
+// This is needed only if the node's rows are privacy-protected and a release is already in use.
+// Otherwise countCandidate does nothing and returns false.
 func (f *Follower) countCandidate(name string, s size) (hidden bool) {
 	own, _ := f.pool().Served(name)
 	if own == 0 || !f.Trainer.ProtectsRows() {
@@ -229,9 +240,10 @@ func (f *Follower) count(name string, s size) {
 	f.loading[name] = s.Loading
 }
 
-// countServed charges the memory of a model's served release to the budget, if the choice of
-// release need not be hidden from the coordinators. The zero size means that no release is in use.
-// If this frees memory, countServed retries other models' releases that did not fit.
+// countServed records the memory that a model's served release actually uses. The zero size means
+// that no release is served. Call it only if the coordinators may learn which release the node
+// serves. If the model now uses less memory than before, countServed retries other models' releases
+// that did not fit.
 func (f *Follower) countServed(name string, s size) {
 	was, _ := f.pool().Served(name)
 	f.count(name, s)
@@ -242,7 +254,8 @@ func (f *Follower) countServed(name string, s size) {
 	}
 }
 
-// countRecalled frees the accounted memory of models that are no longer served because of a recall.
+// countRecalled updates the memory accounting after a recall, so that models that are no longer
+// served do not count towards the memory limit.
 func (f *Follower) countRecalled() {
 	for name := range f.loading {
 		if _, inUse := f.Server.Version(name); !inUse && !f.isHidden(name) {
@@ -260,9 +273,10 @@ func (f *Follower) isHidden(name string) bool {
 	return hidden
 }
 
-// retryFallbacks retries the releases that are served in a smaller variant for lack of memory. It
-// skips the model that the argument names. It also skips hidden releases (see isHidden), because
-// requesting a release reveals that it is in use.
+// retryFallbacks tries again to install the preferred variant of each release that is served in a
+// smaller variant for lack of memory. It skips the model that the argument names. It also skips
+// models for which isHidden is true, because requesting a release would reveal that the node serves
+// it.
 func (f *Follower) retryFallbacks(except string) {
 	for _, m := range f.Server.InUse() {
 		if m.Name != except && f.isFallback(m.Variant) && !f.isHidden(m.Name) {
@@ -271,15 +285,18 @@ func (f *Follower) retryFallbacks(except string) {
 	}
 }
 
-// isFallback reports whether lack of memory is the only possible reason for serving the given
-// variant. It returns false for any variant that variantOf could have selected.
+// isFallback reports whether the node can only be serving the given variant because the preferred
+// one did not fit in memory. It returns false for the configured variant, and for those that
+// variantOf selects when the configured one is not published.
 func (f *Follower) isFallback(variant string) bool {
 	return variant != f.Variant && variant != model.VariantFloat32 &&
 		(variant != model.VariantInt8 || f.Variant == model.VariantFloat32)
 }
 
-// countHidden runs at startup, and accounts for the memory of the models for which isHidden is
-// true. A model that no longer fits is discarded, and is installed again from the next offer.
+// countHidden restores the memory accounting at startup for the models whose served release must be
+// hidden from the coordinators (see isHidden). Each is counted at the size of the largest release
+// that the node might be serving. If that size no longer fits, the saved release is removed, and
+// the node downloads the model again when the coordinators next announce it.
 func (f *Follower) countHidden() {
 	largest := f.Evaluator.Largest()
 	for _, name := range slices.SortedFunc(maps.Keys(largest), func(a, b string) int {
@@ -296,8 +313,8 @@ func (f *Follower) countHidden() {
 	}
 }
 
-// forgetHidden removes a model's saved release and all state that could reveal which release it
-// was.
+// forgetHidden removes a model's saved release and the record of any rejected release. Afterwards,
+// the node's requests cannot reveal which release it had chosen to serve.
 func (f *Follower) forgetHidden(name string) {
 	f.Log.Warn("cannot use the saved release; downloading it again",
 		"model", name, "error", errTooLarge)

@@ -12,38 +12,48 @@ import (
 )
 
 const (
-	maxOffers       = 256              // maximum number of models with pending or failed offers
+	// maxOffers limits the number of releases that are waiting to be installed or have failed to
+	// install. There is at most one per model.
+	maxOffers       = 256
 	maxRefetchDelay = 30 * time.Minute // maximum backoff before a release is retried
 )
 
-// offers holds the releases that coordinators have offered and that the node does not serve yet.
-// The polling goroutine adds offers and a separate goroutine installs them, so tasks and slow
-// downloads do not block each other. Polls report an offered release as if the node already had it,
-// so that the long poll waits for something new.
+// offers holds the releases that coordinators have announced to the node and that it does not serve
+// yet. The polling goroutine adds releases and a separate goroutine installs them, so training
+// tasks and slow downloads do not block each other. Polls report these releases as if the node
+// already had them. Otherwise the coordinators would answer every long poll immediately by
+// announcing the same release again.
 type offers struct {
-	added chan struct{} // signals a new offer; capacity 1
-	jobs  chan func()   // functions to run between downloads; capacity 1
+	// added wakes the installing goroutine when a release is added. Its capacity is 1.
+	added chan struct{}
+	// jobs passes functions from betweenDownloads to the installing goroutine. Its capacity is 1.
+	jobs  chan func()
 	wants func(model string) bool
 
 	mu  sync.Mutex // guards the fields below
 	all []*offer   // at most one per model, in installation order
 	// verified holds, per model, the latest version that the node has verified against the audit
 	// log, downloaded and decoded.
-	verified   map[string]uint64
-	shortages  map[string]memoryShortage // by model
-	roster     uint64                    // roster version at the last poll
-	interrupt  func()                    // cancels the download in progress
-	cancelPoll func()                    // cancels the poll in progress
+	verified map[string]uint64
+	// releases or variants that did not fit in memory, keyed by model name
+	shortages  map[string]memoryShortage
+	roster     uint64 // roster version at the last poll
+	interrupt  func() // cancels the download in progress
+	cancelPoll func() // cancels the poll in progress
 }
 
 // offer is a release that is waiting to be installed, or whose installation failed.
 type offer struct {
 	*choirv1.ReleaseRef
-	queued   bool
-	repeated bool  // the release is in use, and the node is retrying a better variant
-	err      error // error from the last attempt
+	queued bool
+	// repeated is true if the node already serves this release in a smaller variant, and is
+	// installing it again to try the preferred variant.
+	repeated bool
+	err      error // error from the last attempt to install the release
 	failures int
-	retryAt  time.Time // when the backoff ends; zero if it has ended or there will be no retry
+	// retryAt is when the backoff after a failed installation ends. It is zero if the backoff is
+	// over, or if the installation will not be retried.
+	retryAt time.Time
 }
 
 func newOffers(wants func(model string) bool) offers {
@@ -52,12 +62,13 @@ func newOffers(wants func(model string) bool) offers {
 		interrupt: func() {}, cancelPoll: func() {}}
 }
 
-// errUnwanted is the permanent error for an offer of a model that the node is not configured to
+// errUnwanted is the permanent error for a release of a model that the node is not configured to
 // serve.
 var errUnwanted = transport.Permanent(errors.New(
 	"the model is not listed under models in the node's configuration"))
 
-// awaitsReoffer reports whether a failed offer is waiting for a coordinator to offer it again.
+// awaitsReoffer reports whether the release failed to install with a temporary error and its
+// backoff has ended. The node retries such a release when a coordinator announces it again.
 func (o *offer) awaitsReoffer() bool {
 	return !o.queued && !transport.IsPermanent(o.err) && o.retryAt.IsZero()
 }
@@ -69,9 +80,10 @@ func (o *offers) onChange(f func()) {
 	o.cancelPoll = f
 }
 
-// update queues the releases in a poll reply. Its first argument holds the model versions that the
-// node reported in the poll. It drops failed offers that the coordinators have withdrawn. If the
-// roster has changed, it ends the backoff of the other failed offers.
+// update queues the new releases that a poll reply announces. Its first argument holds the model
+// versions that the node reported in the poll. If a release is due for a retry but the coordinators
+// no longer announce it, update drops it. If the roster has changed, update ends the backoff of the
+// remaining failed releases, because they may be verifiable now.
 func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -90,9 +102,10 @@ func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roste
 	o.roster = roster
 }
 
-// queue adds an offer. A rollback interrupts the download in progress. Any other release waits for
-// that download to finish, because new releases may arrive faster than the node can download them.
-// o.mu must be held.
+// queue adds a release to the installation queue, replacing any older release of the same model. A
+// rollback goes to the front and interrupts the download in progress. Any other release waits for
+// that download to finish. Otherwise a node might never complete a download if releases arrive
+// faster than it can fetch them. o.mu must be held.
 func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	one := &offer{ReleaseRef: ref}
 	at := len(o.all)
@@ -119,8 +132,9 @@ func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	}
 }
 
-// next returns the next release to install, and registers a callback to be called if a rollback
-// arrives. If nothing is queued, it returns the time until next should be called again.
+// next returns the next release to install. If none is queued, it returns nil and the time until it
+// should be called again. It also stores the interrupt callback, which cancels the installation if
+// more urgent work such as a rollback arrives.
 func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -131,7 +145,9 @@ func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Durati
 			return one.ReleaseRef, 0
 		case left > 0:
 			wait = min(wait, left)
-		case !one.retryAt.IsZero() && one.repeated: // coordinators will not offer it again
+		// The backoff has ended for a release that the node already serves in a smaller variant.
+		// Coordinators will not announce that release again, so queue it directly.
+		case !one.retryAt.IsZero() && one.repeated:
 			one.retryAt, one.queued = time.Time{}, true
 			return one.ReleaseRef, 0
 		case !one.retryAt.IsZero():
@@ -142,7 +158,8 @@ func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Durati
 	return nil, wait
 }
 
-// forget drops a model's failed offers, so that polls request its releases again.
+// forget drops the record of a model's failed installation. Polls then stop reporting that release,
+// so the coordinators announce it again.
 func (o *offers) forget(model string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -152,7 +169,8 @@ func (o *offers) forget(model string) {
 	o.cancelPoll()
 }
 
-// forgetTooLarge drops the offers that did not fit in memory, so that polls request them again.
+// forgetTooLarge drops the releases that failed to install because they did not fit in memory.
+// Polls then stop reporting them, so the coordinators announce them again.
 func (o *offers) forgetTooLarge() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -160,8 +178,8 @@ func (o *offers) forgetTooLarge() {
 	o.cancelPoll()
 }
 
-// repeat queues a release that is already in use, to try a better variant. It does nothing if the
-// model already has an offer.
+// repeat queues a release that the node already serves in a smaller variant, in order to try the
+// preferred variant again. It does nothing if the model already has a pending or failed release.
 func (o *offers) repeat(ref *choirv1.ReleaseRef) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -170,7 +188,8 @@ func (o *offers) repeat(ref *choirv1.ReleaseRef) {
 	}
 }
 
-// isRepeated reports whether the release was queued by repeat.
+// isRepeated reports whether the release is already being served, and was queued again by the
+// repeat method to try the preferred variant.
 func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -178,7 +197,8 @@ func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 		func(one *offer) bool { return one.ReleaseRef == ref && one.repeated })
 }
 
-// setShortage records a model's memory shortage. A shortage with an empty text removes the record.
+// setShortage records that a model's release or preferred variant does not fit in memory. If l.text
+// is empty, it clears that record instead.
 func (o *offers) setShortage(model string, l memoryShortage) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -214,7 +234,9 @@ func (o *offers) settle(
 	defer o.cancelPoll()
 	i := slices.IndexFunc(o.all, func(one *offer) bool { return one.ReleaseRef == ref })
 	if i < 0 {
-		return // a newer offer has replaced this one
+		// A newer release of the model replaced this one in the queue during the installation, so
+		// there is nothing to record.
+		return
 	}
 	one := o.all[i]
 	one.queued, one.err, one.failures = false, err, one.failures+1
@@ -225,7 +247,8 @@ func (o *offers) settle(
 	}
 }
 
-// list returns copies of the offers and of the verified versions.
+// list returns a copy of the pending and failed releases. It also returns, for each model, the
+// latest version that was recorded with markVerified.
 func (o *offers) list() (all []offer, verified map[string]uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -43,7 +43,9 @@ func (f *Follower) checkNotRecalled(model string, version uint64, ids ...[32]byt
 // HandleRecall carries out a recall order: it stops serving the release and destroys all local
 // copies.
 func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (string, error) {
-	f.stopServing(o) // stop immediately, without waiting for the download to be interrupted
+	// Stop serving the release immediately, because interrupting a download may take a while. The
+	// callback below repeats the call in case the release was being installed at that moment.
+	f.stopServing(o)
 	err := f.betweenDownloads(ctx, func() error {
 		f.stopServing(o)
 		f.countRecalled()
@@ -58,10 +60,11 @@ func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (
 	return audit.OutcomeDone, nil
 }
 
-// stopServing removes a recalled release from the prediction server. If the node had rejected a
-// later release as worse, it now installs that later release. Normally the node requests it again
-// from the coordinators. If the rows are privacy-protected, such a request would reveal information
-// about them, so retryRefused installs the release from the kept file instead.
+// stopServing removes a recalled release from the prediction server. The node may earlier have
+// rejected a newer release for performing worse, and it now falls back to that release. Normally it
+// requests the release from the coordinators again. If the node's rows are privacy-protected, that
+// request would reveal the rejection. In that case, retryRefused installs the release from the file
+// that the node kept.
 func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return
@@ -92,7 +95,7 @@ func (f *Follower) FinishRecalls() {
 
 // destroyCopies destroys the saved files of a recalled release, in any variant, and its downloads.
 func (f *Follower) destroyCopies(o *audit.Order) (err error) {
-	names, _ := fs.Glob(os.DirFS(f.Dir), releasePrefix+"*") // the pattern is well formed
+	names, _ := fs.Glob(os.DirFS(f.Dir), releasePrefix+"*") // Glob fails only for a malformed pattern
 	for _, name := range names {
 		path := filepath.Join(f.Dir, name)
 		version, id := releaseHeader(path)
@@ -119,8 +122,9 @@ func (f *Follower) RefuseRecalled(id [32]byte) error {
 	return errors.Join(f.checkNotRecalled(o.Model, o.Version), f.destroyCopies(o))
 }
 
-// destroyOfJob destroys the node's data from the job that produced a recalled release: the cached
-// models of nearby rounds, and the job's personal tensors.
+// destroyOfJob destroys other data from the job that produced a recalled release. This covers the
+// cached models from the job's rounds, and the personal parameters that the node trained in that
+// job.
 func (f *Follower) destroyOfJob(job string) error {
 	if job == "" {
 		return nil
@@ -128,8 +132,9 @@ func (f *Follower) destroyOfJob(job string) error {
 	return errors.Join(f.Cache.DestroyJob(job), f.Trainer.DestroyPersonal(job))
 }
 
-// lostRecalls returns the versions of a model that were recalled before the federation's last
-// restore. The restored backup may not contain those recalls.
+// lostRecalls returns the versions of a model that were recalled before the federation was last
+// restored from a backup. The backup may be older than those recalls, so the coordinators may have
+// no record of them.
 func (f *Follower) lostRecalls(model string) (versions []uint64) {
 	before := audit.NumbersAfter(audit.RestoreBefore(f.rosterVersion()))
 	for _, o := range f.Recalls() {

@@ -12,10 +12,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A release may perform worse on this node only because the node's rows are older than other nodes'
-// rows, and there may never be another release. The node therefore keeps the file of a rejected
-// release, and evaluates it again when its rows change. Downloading it again would reveal the
-// rejection.
+// A node rejects a release that performs worse on its rows than the release in use. The cause may
+// simply be that this node's rows are older than those of other nodes, and there may never be
+// another release. The node therefore evaluates a rejected release again when its rows change. It
+// keeps the file for this purpose, because a second download would reveal the rejection to the
+// coordinators.
 
 // retryCheckInterval is how often a node checks whether its rows have changed since it rejected a
 // release.
@@ -27,23 +28,26 @@ func (f *Follower) refusedPath(model string) string { return f.releasePath(model
 
 // comparison records the last evaluation of a rejected release.
 type comparison struct {
-	rows  acceptance.TableVersion
-	at    time.Time     // when the evaluation ended
-	delay time.Duration // minimum time until the next evaluation, which can block tasks
+	rows acceptance.TableVersion
+	at   time.Time // when the evaluation ended
+	// delay is the minimum time until the next evaluation. Evaluations are spaced out because they
+	// can block training tasks.
+	delay time.Duration
 }
 
-// isOutdated reports whether repeating the comparison could give a different result. That is the
-// case if the rows have changed. After concept drift, it is also the case once a day has passed,
-// because old rows may have aged out.
+// isOutdated reports whether a rejected release should be evaluated again. It returns false until
+// c.delay has passed. After that, it returns true if the rows have changed. If the job has detected
+// concept drift, it also returns true once a day has passed, because some rows may have become too
+// old to be used.
 func (c comparison) isOutdated(rows acceptance.TableVersion, b acceptance.Basis) bool {
 	age := time.Since(c.at)
 	return age >= c.delay && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
 }
 
-// retryRefused re-evaluates rejected releases whose rows have changed. It does so at most once per
-// retryCheckInterval, and not while training is paused. If a recall has left the node without a
-// release, it installs the rejected one immediately. It returns the time until it should be called
-// again.
+// retryRefused evaluates each rejected release again if the node's rows have changed, and installs
+// it if it no longer performs worse. It does so at most once per retryCheckInterval, and not while
+// training is paused. If a recall has left a model without any release, its rejected release is
+// installed immediately. retryRefused returns the time until it should be called again.
 func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 	wait = maxRefetchDelay
 	due := time.Since(f.retried) >= retryCheckInterval
@@ -59,7 +63,8 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 		wait = retryCheckInterval - time.Since(f.retried)
 		last, tried := f.compared[name]
 		rows := f.Evaluator.TableVersion(name)
-		// If no release is in use, the table version never changes, so the node tries only once.
+		// If a recall has left the model without a release, try the rejected one immediately. This
+		// happens only once, because the table version does not change while no release is in use.
 		lost := used == nil && (!tried || rows != last.rows)
 		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Paused() {
 			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)
@@ -68,7 +73,8 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 	return wait
 }
 
-// compareAgain calls retry, records the attempt and logs unexpected errors.
+// compareAgain evaluates a rejected release again by calling f.retry. It records the evaluation in
+// f.compared and logs unexpected errors.
 func (f *Follower) compareAgain(
 	ctx context.Context, ref *choirv1.ReleaseRef, rows acceptance.TableVersion,
 ) {
@@ -86,7 +92,9 @@ func (f *Follower) compareAgain(
 func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	path := f.refusedPath(ref.Model)
 	version, id := releaseHeader(path)
-	if version != ref.Version { // recalled, or an older version of choir kept no file
+	// The file of the rejected release is not on disk. Either a recall destroyed it, or the release
+	// was rejected by an older version of choir that did not keep such files.
+	if version != ref.Version {
 		return f.fetchAgain(ref)
 	}
 	s, measured := f.sizes[id]
@@ -118,8 +126,9 @@ func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	return err
 }
 
-// fetchAgain asks the coordinators to offer a rejected release again because its file is lost. It
-// returns an error instead if the request would reveal information about protected rows.
+// fetchAgain makes the node download a rejected release again, because the kept file is lost. If
+// the node's rows are privacy-protected, it returns an error instead, since a second download would
+// reveal the rejection.
 func (f *Follower) fetchAgain(ref *choirv1.ReleaseRef) error {
 	if f.Trainer.ProtectsRows() {
 		return transport.Permanent(errors.New("the release's file is lost; the node is waiting for the " +

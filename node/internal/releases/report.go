@@ -39,9 +39,9 @@ func (f *Follower) Err() *refusal.Error {
 	return nil
 }
 
-// Unserved returns messages for the node owner that explain why offered releases are not in use. It
-// omits models that the configuration excludes, and releases that Shortages or
-// acceptance.Evaluator.Results already report.
+// Unserved returns messages for the node owner that explain why new releases could not be
+// installed. It omits models that the configuration excludes. It also omits releases that do not
+// fit in memory or that perform worse, which Shortages and acceptance.Evaluator.Results report.
 func (f *Follower) Unserved() (texts []string) {
 	all, _ := f.offers.list()
 	for _, one := range all {
@@ -56,7 +56,9 @@ func (f *Follower) Unserved() (texts []string) {
 }
 
 // ModelReports returns reports for operators on which releases the node serves, sorted by model. If
-// verifiedOnly is true, the node reports as if its rows were protected.
+// verifiedOnly is true or the node's rows are privacy-protected, each report names the latest
+// release that the node has downloaded and verified. It then does not reveal whether the node
+// serves that release.
 func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelReport) {
 	if f.Server == nil {
 		return nil
@@ -84,9 +86,10 @@ func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelRepo
 }
 
 // modelReport reports which release of a model the node serves, and why it does not serve a newer
-// one. Keeping an older release reveals information about the node's rows. To hide that, set
-// verifiedOnly. The report then names the latest verified release instead, and omits the variant,
-// which could identify the release.
+// one. The fact that the node kept an older release reveals information about its rows. To hide
+// that, set verifiedOnly. The report then names the latest release that the node has downloaded and
+// verified, whether or not it is served. It also omits the variant, which could identify the served
+// release.
 func (f *Follower) modelReport(
 	name string, newer *offer, verified uint64, verifiedOnly bool,
 ) *choirv1.ModelReport {

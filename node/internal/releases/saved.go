@@ -33,9 +33,10 @@ func (f *Follower) releasePath(model string) string {
 	return filepath.Join(f.Dir, releasePrefix+hex.EncodeToString([]byte(model))+releaseSuffix)
 }
 
-// replacementPath returns the path for a variant that is served instead of the configured one,
-// because the configured one is not in the release or does not fit in memory. The file name
-// includes the configured variant, so the node downloads the release again if that setting changes.
+// replacementPath returns the path at which a release is saved if the node serves a different
+// variant than the configured one. That happens if the configured variant was not published or does
+// not fit in memory. The file name includes the configured variant, so the node downloads the
+// release again if that setting changes.
 func (f *Follower) replacementPath(model string) string {
 	return strings.TrimSuffix(f.releasePath(model),
 		releaseSuffix) + "." + f.Variant + releaseSuffix
@@ -54,7 +55,9 @@ func (f *Follower) removeSaved(model, except string) {
 	paths := []string{f.releasePath(model), f.replacementPath(model), f.refusedPath(model)}
 	for _, path := range paths {
 		if path != except {
-			_ = os.Remove(path) // if an old file remains, the node just downloads the new release again
+			// The error can be ignored. At worst, a leftover old file makes the node download the
+			// new release again.
+			_ = os.Remove(path)
 		}
 	}
 }
@@ -72,8 +75,9 @@ func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok b
 	return file[40:], true
 }
 
-// LoadSaved starts serving the saved releases that are valid, match the configured variant and fit
-// in memory. The others are downloaded again.
+// LoadSaved starts serving the releases that are saved on disk. It skips a file that is invalid,
+// does not match the configured variant or does not fit in memory. The node then downloads that
+// release again.
 func (f *Follower) LoadSaved() {
 	f.pruneEncoders()
 	if f.Server == nil {
@@ -89,8 +93,9 @@ func (f *Follower) LoadSaved() {
 	f.retryFallbacks("")
 }
 
-// savedFiles returns the file names of the saved releases, largest first. They are loaded in this
-// order because loading needs more memory than serving.
+// savedFiles returns the file names of the saved releases, largest first. Loading a model
+// temporarily needs more memory than serving it, so the largest should be loaded while the most
+// memory is free.
 func (f *Follower) savedFiles() (names []string) {
 	entries, err := os.ReadDir(f.Dir)
 	if err != nil {
@@ -138,12 +143,15 @@ func fileSize(path string) int64 {
 // savedName returns the model name that is encoded in a saved release's file name.
 func savedName(path string) string {
 	digits, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), releasePrefix), ".")
-	name, _ := hex.DecodeString(digits) // loadRelease checks the name against the file's content
+	// The error can be ignored, because loadRelease checks that the file's name matches the model
+	// in the file.
+	name, _ := hex.DecodeString(digits)
 	return string(name)
 }
 
-// skipRefused marks previously rejected releases as skipped, so that they are not offered again. It
-// does nothing if serve_worse is now enabled.
+// skipRefused runs at startup. It tells the prediction server to skip the releases that the node
+// rejected earlier for performing worse, so that they are not downloaded again. It does nothing if
+// the node owner has since enabled serve_worse.
 func (f *Follower) skipRefused() {
 	for _, used := range f.Server.InUse() {
 		if r := f.Evaluator.Refused(used.Name); r != nil && !f.Evaluator.ServeWorse {
@@ -155,9 +163,13 @@ func (f *Follower) skipRefused() {
 func (f *Follower) loadRelease(path string) error {
 	name := savedName(path)
 	if !f.serves(name) {
-		return nil // keep the file in case the model is enabled again
+		// The node is no longer configured to serve this model. Keep the file in case the model is
+		// enabled again.
+		return nil
 	}
-	hidden := f.isHidden(name) // if so, countHidden has already accounted for its memory
+	// If the served release must be hidden from the coordinators, countHidden has already accounted
+	// for the model's memory. The memory checks below are then skipped.
+	hidden := f.isHidden(name)
 	if !hidden && !f.fits(name, minSize(fileSize(path)), false) {
 		return f.savedTooLarge(name, path, minSize(fileSize(path)))
 	}
@@ -205,8 +217,9 @@ func (f *Follower) loadRelease(path string) error {
 	return nil
 }
 
-// savedTooLarge records, for the node owner, that a saved release does not fit in memory, and
-// returns the error. The file is kept until another release replaces it.
+// savedTooLarge handles a saved release that does not fit in memory. It records a message for the
+// node owner and returns the corresponding error. The file stays on disk until another release
+// replaces it.
 func (f *Follower) savedTooLarge(name, path string, s size) error {
 	version, _ := releaseHeader(path)
 	likely := estimateSize(&audit.Released{}, &audit.Variant{Bytes: uint64(fileSize(path))})
@@ -221,7 +234,9 @@ func (f *Follower) savedTooLarge(name, path string, s size) error {
 func releaseHeader(path string) (version uint64, id [32]byte) {
 	var header [40]byte
 	if f, err := os.Open(path); err == nil {
-		_, _ = io.ReadFull(f, header[:]) // a truncated file contains no model anyway
+		// The error can be ignored, because a file that is shorter than the header contains no
+		// model and is never served.
+		_, _ = io.ReadFull(f, header[:])
 		f.Close()
 	}
 	return binary.BigEndian.Uint64(header[:]), [32]byte(header[8:])

@@ -12,10 +12,11 @@ import (
 	"choir.example/internal/sealedfile"
 )
 
-// The blob id verifies everything in a saved release except its version. If a bit in the version
-// flipped, the node would report the wrong version and could reject later releases as older. The
-// version therefore has a spare copy in a separate file, which contains the 8-byte version, the
-// first 8 bytes of the blob id, and a CRC-32 of both.
+// A saved release contains the digest of its model (the blob id), which detects damage to
+// everything except the version number. If a bit in the version flipped, the node would report the
+// wrong version and could reject later releases as older. A spare copy of the version is therefore
+// kept in a separate file. That file contains the 8-byte version, the first 8 bytes of the blob id,
+// and a CRC-32 of both.
 
 func (f *Follower) spareVersionPath(path string) string {
 	return filepath.Join(f.Dir, sealedfile.SpareDir, filepath.Base(path)+".version")
@@ -38,14 +39,17 @@ func (f *Follower) saveSpareVersion(path string) {
 // RepairVersions restores damaged version numbers in saved releases from their spare copies. Call
 // it before the releases are read.
 func (f *Follower) RepairVersions() {
-	names, _ := fs.Glob(os.DirFS(f.Dir), releasePrefix+"*"+releaseSuffix) // the pattern is valid
+	// Glob fails only for a malformed pattern
+	names, _ := fs.Glob(os.DirFS(f.Dir), releasePrefix+"*"+releaseSuffix)
 	for _, name := range names {
 		path := filepath.Join(f.Dir, name)
 		version, id := releaseHeader(path)
 		spare, _ := os.ReadFile(f.spareVersionPath(path))
 		switch {
 		case len(spare) < 8 || string(spare) != string(spareVersion(binary.BigEndian.Uint64(spare), id)):
-			f.saveSpareVersion(path) // the spare copy is damaged or belongs to another release
+			// The spare copy is missing, is damaged or belongs to another release, so write it
+			// again.
+			f.saveSpareVersion(path)
 		case binary.BigEndian.Uint64(spare) != version && overwriteStart(path, spare[:8]) == nil:
 			sealedfile.RecordRepair(f.Dir, name, "the version number was restored from its spare copy")
 		}

@@ -60,7 +60,9 @@ func (s *Schedule) NextHours() time.Time {
 	if h.contains(t) {
 		return time.Time{}
 	}
-	const step = 15 * time.Minute // every time zone offset is a multiple of this
+	// Search in steps of 15 minutes. Every time zone offset is a multiple of 15 minutes, so the
+	// search cannot miss the start of a local hour.
+	const step = 15 * time.Minute
 	for t = t.Truncate(step); !h.contains(t); {
 		t = t.Add(step)
 	}

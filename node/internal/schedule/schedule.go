@@ -27,11 +27,14 @@ const (
 // Schedule decides when a node may train. Set the exported fields before calling any method. It is
 // safe for concurrent use.
 type Schedule struct {
-	Hours       string // such as "22-6" or "22-6 Asia/Tokyo"; empty means all day. See CheckHours.
+	// Hours is the part of the day in which the node trains, such as "22-6" or "22-6 Asia/Tokyo".
+	// An empty string means all day. See CheckHours.
+	Hours       string
 	OnlyOnPower bool
 	Now         func() time.Time
-	// Fork returns a description of a detected fork in the audit log, or "" if there is none. A
-	// fork stops all training, because a task does not show which branch of the log approved it.
+	// Fork returns a description of a fork that the node has detected in the audit log, or "" if
+	// there is none. A fork stops all training, because the node cannot tell which of the
+	// conflicting logs approved a task.
 	Fork func() string
 	// Damage returns an error if damaged files prevent all training, and otherwise nil. The field
 	// is optional.
@@ -40,7 +43,7 @@ type Schedule struct {
 	mu          sync.Mutex // guards the fields below
 	mode        Mode
 	untilChange renewableContext // cancelled when the mode changes
-	untilPause  renewableContext // cancelled at the next pause
+	untilPause  renewableContext // cancelled when the mode changes to Paused
 }
 
 // CheckPower logs a warning if OnlyOnPower is set but the power source cannot be detected.
@@ -74,7 +77,9 @@ func (s *Schedule) PauseReason() string {
 		return fmt.Sprintf("the current time is outside this node's training hours (%s)", s.Hours)
 	}
 	if s.OnlyOnPower {
-		if battery, _ := power.OnBattery(); battery { // CheckPower has already logged any error
+		// If the power source cannot be detected, the node trains. CheckPower has already logged
+		// that error.
+		if battery, _ := power.OnBattery(); battery {
 			return "the machine is running on battery power"
 		}
 	}
@@ -112,8 +117,9 @@ func (s *Schedule) Unchanged() context.Context {
 }
 
 // UntilPause calls the work function with a context that is cancelled when the mode changes to
-// Paused. If the function then fails, UntilPause returns ErrPaused. A call that starts during a
-// pause is not cancelled, because it may only need to deliver a finished update.
+// Paused. If the function then fails, UntilPause returns ErrPaused. If the mode is already Paused
+// at the start, the context is not cancelled, because the function may only need to upload an
+// update that is already computed.
 func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) error) error {
 	s.mu.Lock()
 	working := s.untilPause.get()
