@@ -66,9 +66,9 @@ func (s *Store) Append(
 	return s.importer.Append(ctx, r, src, token)
 }
 
-// AddExample stores the true outcome of a prediction as a row of the import FeedbackID. Only one
-// outcome is stored per prediction id; a second call returns ErrAnswered, even if its outcome
-// differs.
+// AddExample stores the true outcome of a prediction as a row of the feedback import, whose id is
+// FeedbackID. Only one outcome is stored per prediction id. A second call returns ErrAnswered, even
+// if its outcome differs.
 func (s *Store) AddExample(id string, row schemas.Row, at time.Time) error {
 	_, err := s.AddOutcomes([]Outcome{{ID: id, Rows: []schemas.Row{row}}}, false, at)
 	return err
@@ -87,9 +87,10 @@ func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Tak
 	return s.GrowByOutcomes(nil, outcomes, replace, at)
 }
 
-// GrowByOutcomes is like AddOutcomes for rows that need the schema extension g, which may be nil.
-// The table's schema is extended only if rows are stored, and never for rows that have expired or
-// are blocked by a tombstone.
+// GrowByOutcomes is like AddOutcomes, but also extends the table's schema with the new categories
+// and ranges that the outcomes need. The argument g holds these extensions, and may be nil. The
+// schema is extended only if rows are stored, and never for rows that have expired or are blocked
+// by a tombstone.
 func (s *Store) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
@@ -100,8 +101,9 @@ func (s *Store) GrowByOutcomes(
 // previously imported into the table.
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
-// SetDialect stores the format options of the table's files. Use it for a file that was converted
-// before it was imported; see Source.Unrelated.
+// SetDialect stores the format options (CSV dialect, number format and date format) of the table's
+// files. Use it to record the options of a file that was converted before it was imported. Such an
+// import sets Source.Unrelated, and so does not record any options itself.
 func (s *Store) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	return s.importer.SetDialect(ctx, to)
 }
@@ -138,9 +140,10 @@ func (t *Tables) DryRun(
 	return done, err
 }
 
-// wouldSet returns the table that SetSchema would update, and the schema that it would set. If that
-// table does not exist yet, wouldSet creates a temporary table, passes it to the load callback and
-// removes it again. It then returns a nil table and a nil schema.
+// wouldSet prepares a dry run. It returns the table that SetSchema would update, and the schema
+// that SetSchema would set. If that table does not exist yet, wouldSet performs the dry run itself:
+// it creates a temporary table, passes it to the load callback and removes it again. It then
+// returns a nil table and a nil schema.
 func (t *Tables) wouldSet(
 	name string, schema *schemas.Schema, load func(*Store, *schemas.Schema) error,
 ) (_ *Store, _ *schemas.Schema, err error) {
@@ -160,7 +163,9 @@ func (t *Tables) wouldSet(
 	}
 	table, err := fresh.add(schema.Name)
 	if err == nil {
-		t.mu.Unlock() // reading the input may be slow; unlocking is safe, as nothing is committed
+		// Release the lock while load reads the input, which may be slow. This is safe because a
+		// dry run commits nothing.
+		t.mu.Unlock()
 		err = load(table, schema)
 		t.mu.Lock()
 	}
@@ -168,7 +173,8 @@ func (t *Tables) wouldSet(
 }
 
 // SetServed sets a callback that returns the schemas of the releases that the node serves. A table
-// uses the callback only until its first file is imported. Call SetServed before using the tables.
+// can inherit its time zone from these schemas, but only until its first file is imported. Call
+// SetServed before using the tables.
 func (t *Tables) SetServed(schemas func() []*schemas.Schema) { t.served = schemas }
 
 // servedSchemas returns the schemas of the releases that the node serves. t may be nil.

@@ -13,17 +13,25 @@ import (
 // Appender appends rows to an import within a transaction. It fills the import's last block before
 // starting a new block, so many small commits create no more blocks than one large commit.
 type Appender struct {
-	tx     *Tx
-	Import *ImportRecord // the transaction's copy of the record; Commit sets Order and row counts
-	Now    int64         // default arrival time of rows, in Unix seconds
-	place  uint64        // Block.Place of the import's last block, or 0 if it has no blocks
-	rows   Rows          // the last block's rows plus the new rows; valid only if a.open
-	open   bool
-	err    error // error from flush, returned by the next Add or by Commit
+	tx *Tx
+	// Import is the transaction's editable copy of the import's record. Tx.Commit fills in the
+	// record's Order and row counts.
+	Import *ImportRecord
+	Now    int64 // default arrival time of rows, in Unix seconds
+	// place is the sequence number (Block.Place) of the import's last block, or 0 if the import has
+	// no blocks.
+	place uint64
+	// rows buffers the block that is being filled: its stored rows, followed by the appended rows.
+	// It is valid only while the open field is true.
+	rows Rows
+	open bool
+	// err is the error from starting or writing a block. The next Add or Commit returns it.
+	err error
 }
 
-// feedbackRows is the maximum number of rows in a block of feedback. It is small because outcomes
-// arrive one at a time, and each outcome rewrites the last block.
+// feedbackRows is the maximum number of rows in a block of feedback (the true outcomes of
+// predictions). It is small because outcomes arrive one at a time, and each outcome rewrites the
+// last block.
 const feedbackRows = 256
 
 // NewImport adds an empty import and returns its appender. The store must have a schema.
@@ -41,8 +49,9 @@ func (tx *Tx) AddImport(r ImportRecord) *Appender {
 	return tx.AppendTo(r.ID)
 }
 
-// OpenImport returns an appender for the open (streaming) import with the given name, creating the
-// import if necessary. The transaction must hold the edit lock.
+// OpenImport returns an appender for the streaming import with the given name, and creates the
+// import if necessary. A streaming import receives its rows in batches over time. The transaction
+// must hold the edit lock (see DB.Edit).
 func (tx *Tx) OpenImport(name string, shares Shares) (*Appender, error) {
 	if tx.schema == nil {
 		return nil, fmt.Errorf("%w; set a schema first", ErrNoSchema)
@@ -124,8 +133,8 @@ func (a *Appender) AddFeedback(row schemas.Row, m Meta, key FeedbackKey) (place 
 	return place, err
 }
 
-// WithFeedbackKey returns a copy of m with the given feedback key. It is meant for bulk loads,
-// whose rows are added to the feedback index after the commit.
+// WithFeedbackKey returns a copy of m with the given feedback key. Use it instead of AddFeedback to
+// load many feedback rows at once. Such rows are added to the feedback index only after the commit.
 func WithFeedbackKey(m Meta, key FeedbackKey) Meta {
 	m.feedbackKey = key
 	return m
@@ -172,7 +181,8 @@ func (a *Appender) flush() {
 	}
 }
 
-// addDamaged adds an unreadable block as a placeholder for one damaged row.
+// addDamaged records a row that was found to be damaged during a migration. It adds a one-row block
+// that cannot be decrypted, so that reading the row still reports the damage.
 func (a *Appender) addDamaged(m Meta) error {
 	a.flush()
 	if a.err != nil {

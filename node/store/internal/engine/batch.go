@@ -8,12 +8,18 @@ import (
 
 // Meta holds the metadata of a row.
 type Meta struct {
-	Part      Part
-	Arrived   int64 // when the row was stored, in Unix seconds
-	FirstSeen int64 // when a row with this key was first stored; Arrived if there is no key
-	Hidden    uint8 // bit set of reasons for hiding the row; a Snapshot omits hidden rows
+	Part    Part
+	Arrived int64 // when the row was stored, in Unix seconds
+	// FirstSeen is the Unix time at which the table first stored a row with the same key as this
+	// row. If the row has no key, FirstSeen equals Arrived.
+	FirstSeen int64
+	// Hidden has one bit for each reason to hide the row, such as expiry or erasure. It is 0 for a
+	// visible row. Snapshot.Read omits hidden rows.
+	Hidden uint8
 
-	feedbackKey FeedbackKey // zero unless the row is feedback
+	// feedbackKey identifies the prediction whose true outcome this row holds. It is zero for all
+	// other rows.
+	feedbackKey FeedbackKey
 }
 
 // Batch holds the rows of one block. The zero value is ready for use. Each read reuses the Batch's
@@ -21,11 +27,15 @@ type Meta struct {
 type Batch struct {
 	Meta []Meta // metadata of each row
 
-	values      []float64     // in row-major order
-	width       int           // number of values per row
-	place       uint64        // Block.Place of the block that was read
-	blob        uint64        // blob id of that block, which identifies its version
-	removedKeys []FeedbackKey // feedback keys of the rows that deleteFunc removed
+	values []float64 // values of all rows, in row-major order
+	width  int       // number of values per row
+	place  uint64    // Block.Place of the block that was read
+	// blob is the id of the blob from which the rows were read. Rewriting a block gives it a new
+	// blob, so this id shows whether the rows are out of date.
+	blob uint64
+	// removedKeys holds the feedback keys of the rows that deleteFunc removed. Tx.Rewrite drops
+	// these keys from the feedback index.
+	removedKeys []FeedbackKey
 
 	plain    []byte // plain and column are scratch buffers
 	column   []float64
@@ -70,9 +80,9 @@ func (b *Batch) deleteFunc(del func(i int) bool) {
 	b.Meta, b.values = b.Meta[:kept], b.values[:kept*b.width]
 }
 
-// Rows is a Batch that includes hidden rows. The caller may edit it and store the result with
-// Tx.Rewrite or Tx.Hide. It is a separate type to keep these methods out of the public API, which
-// includes Batch.
+// Rows holds all rows of one block, including hidden rows. The caller may edit the rows and store
+// the result with Tx.Rewrite or Tx.Hide. Batch is part of the public API, so the editing methods
+// are defined on this separate type to keep them internal.
 type Rows struct{ Batch }
 
 // Place returns the Block.Place of the block that was read, or 0 before the first read.

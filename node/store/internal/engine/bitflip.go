@@ -12,8 +12,9 @@ import (
 // search time is quadratic in the size: a 16 kB page of the key index takes about a second.
 const maxFlippedBytes = 64 << 10
 
-// flipBack tries to correct a single-bit error in b. It flips each bit in turn until the sound
-// callback reports that b is intact, and reports whether it succeeded. On failure, b is unchanged.
+// flipBack tries to correct a single-bit error in b, and reports whether it succeeded. It flips
+// each bit in turn, and calls the callback (sound) to test whether b is now intact. On failure, b
+// is unchanged.
 func flipBack(b []byte, sound func() bool) bool {
 	for i := range b {
 		for bit := range 8 {
@@ -27,8 +28,9 @@ func flipBack(b []byte, sound func() bool) bool {
 	return false
 }
 
-// openFlipped decrypts a ciphertext that has a single-bit error. It finds the bit by trying each
-// one until authentication succeeds. It is meant for small records on which many rows depend.
+// openFlipped decrypts a ciphertext that has a single-bit error. It flips each bit in turn until
+// authentication succeeds. This search is slow, so it is meant for small records on which many rows
+// depend, such as the key file.
 func openFlipped(box *seal.Box, place, sealed []byte) (plain []byte, ok bool) {
 	// A run of zeros means that the data was wiped, so flipping one bit cannot repair it.
 	if len(sealed) > maxFlippedBytes || bytes.Contains(sealed, make([]byte, 16)) {

@@ -13,9 +13,9 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// blob refers to data that is encrypted under its own key: the rows of a block, or a value. The key
-// is stored only in the table's index of entries (the directory). A blob is immutable, and is
-// deleted when it is no longer referenced.
+// blob refers to a piece of encrypted data in the file: either the rows of a block or a named
+// value. Each blob has its own encryption key, which is stored only in the table's index (the
+// directory). A blob is immutable, and is deleted when it is no longer referenced.
 //
 // Each blob has its own bbolt bucket. Values in the same bucket share pages, so bbolt would
 // otherwise copy the neighbouring blobs whenever a blob is added or deleted.
@@ -30,7 +30,8 @@ var blobKey = []byte{0}
 
 func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-// blobPlace returns the associated data that binds a ciphertext to its blob id.
+// blobPlace returns the associated data for the authenticated encryption of a blob. It contains the
+// blob's id, so the ciphertext cannot be decrypted under any other id.
 func blobPlace(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte("blob|"), id) }
 
 func (b blob) encode(w *canon.Writer) {
@@ -88,7 +89,8 @@ func (db *DB) readBlob(dst []byte, b blob) (plain []byte, err error) {
 	return plain, err
 }
 
-// releasePages calls releaseMapping in a new bbolt read transaction.
+// releasePages drops the pages of the memory-mapped file from the process's resident memory. See
+// releaseMapping.
 func (db *DB) releasePages() {
 	_ = db.view(func(btx *bbolt.Tx) error {
 		releaseMapping(btx)
@@ -98,7 +100,8 @@ func (db *DB) releasePages() {
 
 func putBlob(btx *bbolt.Tx, id uint64, sealed []byte) error {
 	all := btx.Bucket(bucketBlobs)
-	all.FillPercent = 0.95 // blobs are written in the order of their ids
+	// Blobs are written in the order of their ids, so bbolt can fill its pages almost completely.
+	all.FillPercent = 0.95
 	in, err := all.CreateBucket(numberKey(id))
 	if err != nil {
 		return err
@@ -108,7 +111,9 @@ func putBlob(btx *bbolt.Tx, id uint64, sealed []byte) error {
 
 // deleteBlobs deletes blobs from the file, ignoring any that do not exist.
 func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
-	const faultAround = 64 << 10 // bytes that Linux maps when bbolt reads a blob's first page
+	// Deleting a blob reads the blob's first page, and Linux then maps faultAround bytes of the
+	// file into memory. The loop uses this size to decide when to release the mapped pages.
+	const faultAround = 64 << 10
 	for i, id := range ids {
 		err := btx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))
 		if err != nil && !errors.Is(err, berrors.ErrBucketNotFound) {
@@ -121,8 +126,8 @@ func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
 	return nil
 }
 
-// retiredBlob is a blob that awaits deletion. The born field is the version of the first State that
-// references the blob, and died is the version of the first later State that does not.
+// retiredBlob is a blob that is waiting to be deleted. The states whose version is at least born
+// and less than died still reference the blob, so it must be kept while any of them is in use.
 type retiredBlob struct{ id, born, died uint64 }
 
 // retire queues blobs for deletion.
@@ -132,9 +137,9 @@ func (db *DB) retire(blobs ...retiredBlob) {
 	db.retired = append(db.retired, blobs...)
 }
 
-// takeGarbage dequeues and returns at most n retired blobs that are safe to delete. A blob is safe
-// to delete if no snapshot references it, and the state saved in the file does not either. The
-// caller must delete the blobs or requeue them with retireUnused. Unreferenced blobs that exist
+// takeGarbage removes at most n blobs from the deletion queue, and returns their ids. It skips
+// blobs that are still referenced by a snapshot or by the state saved in the file. The caller must
+// delete the returned blobs, or queue them again with retireUnused. Unreferenced blobs that exist
 // only in memory are discarded rather than returned.
 func (db *DB) takeGarbage(n int) (ids []uint64) {
 	db.pins.Lock()
@@ -159,7 +164,7 @@ func (db *DB) takeGarbage(n int) (ids []uint64) {
 	return ids
 }
 
-// retireUnused queues blobs for deletion. No snapshot may reference them.
+// retireUnused queues blobs for deletion. The caller must ensure that no snapshot references them.
 func (db *DB) retireUnused(ids []uint64) {
 	for _, id := range ids {
 		db.retire(retiredBlob{id: id})
@@ -168,13 +173,13 @@ func (db *DB) retireUnused(ids []uint64) {
 
 // Maximum numbers of blobs to delete in one bbolt transaction.
 const (
-	fewBlobs  = 8 // in a transaction that also does other work
+	fewBlobs  = 8 // limit for a transaction that also writes other data
 	manyBlobs = 1024
 )
 
-// collect deletes unreferenced blobs and then shrinks the file. It does nothing if their number is
-// below the given minimum. If the disk is too full for the deletion, the remaining blobs stay
-// queued.
+// collect deletes unreferenced blobs and then shrinks the file. It does nothing if there are fewer
+// such blobs than the given minimum. If the disk is too full for the deletion, the remaining blobs
+// stay queued for a later call.
 func (db *DB) collect(minimum int) error {
 	ids := db.takeGarbage(manyBlobs)
 	if len(ids) < minimum {
@@ -191,8 +196,8 @@ func (db *DB) collect(minimum int) error {
 	return db.shrink()
 }
 
-// checkBlobs returns an error if a blob that st references is missing. It queues all unreferenced
-// blobs for deletion; they are left over from an interrupted operation.
+// checkBlobs returns an error if a blob that st references is missing from the file. It also queues
+// all unreferenced blobs for deletion, because they are left over from an interrupted operation.
 func (db *DB) checkBlobs(btx *bbolt.Tx, st *State) error {
 	var needed, unused []uint64
 	for e := range st.entries() {

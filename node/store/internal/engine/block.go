@@ -15,22 +15,26 @@ type Block struct {
 	// Place is the block's sequence number. It identifies the block for as long as the block has
 	// rows, even across a backup and restore. The blocks of an import are ordered by Place.
 	Place    uint64
-	ImportID string // id of the import
+	ImportID string // id of the import to which the rows belong
 	body     blob
 	ShapeID  uint64
 
-	size    int32    // number of rows
-	counts  [3]int32 // number of visible rows in each split, indexed by Part.code
-	hidden  int32    // number of hidden rows
-	marks   []byte   // Meta.Hidden of the rows, run-length encoded; nil if all are 0
-	hintSum uint64   // this block's part of the feedback index's checksum; see func hintSum
+	size   int32    // number of rows
+	counts [3]int32 // number of visible rows in each split, indexed by Part.code
+	hidden int32    // number of hidden rows
+	// marks records which rows are hidden and why. It is the run-length encoding of each row's
+	// Meta.Hidden, and is nil if no row is hidden.
+	marks []byte
+	// hintSum is a checksum of the block's feedback keys, or 0 if the block holds no feedback. It
+	// is used to detect that the feedback index is out of date; see DB.hintDrift.
+	hintSum uint64
 }
 
 // Len returns the number of rows, including hidden rows.
 func (b *Block) Len() int { return int(b.size) }
 
-// summarize computes the block's row counts, hidden marks and feedback checksum from the rows'
-// metadata.
+// summarize sets the block's summary fields from the metadata of its rows. These fields are the row
+// counts, the record of which rows are hidden, and the checksum of the feedback keys.
 func (b *Block) summarize(meta []Meta) {
 	b.size, b.counts, b.hidden, b.hintSum = int32(len(meta)), [3]int32{}, 0, 0
 	b.marks = marksOf(meta)
@@ -59,8 +63,8 @@ func (b *Block) CountIn(part Part) int {
 	return int(b.counts[part.code()])
 }
 
-// AllAssigned reports whether every row that is not hidden is assigned to a split, as Commit
-// requires.
+// AllAssigned reports whether all rows, apart from hidden ones, are assigned to a split. Commit
+// rejects a block that has unassigned rows.
 func (b *Block) AllAssigned() bool { return b.Visible()+int(b.hidden) == b.Len() }
 
 // marksOf run-length encodes the Hidden field of the rows. A final run of visible rows is omitted,
@@ -124,8 +128,9 @@ func decodeBlock(place uint64, plain []byte) (*Block, error) {
 // HasHidden reports whether some rows are hidden.
 func (b *Block) HasHidden() bool { return b.hidden > 0 }
 
-// BlockVersion identifies the contents of a block. Within one open store, equal versions imply the
-// same visible rows, provided that no rows have been erased in between.
+// BlockVersion identifies the contents of a block at one point in time. If two versions are equal,
+// the block had the same visible rows both times. This is guaranteed only if the store stayed open
+// and no rows were erased in between.
 type BlockVersion struct {
 	Place uint64 // the Block.Place, which stays the same when the block's rows change
 

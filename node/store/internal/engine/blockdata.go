@@ -3,7 +3,7 @@ package engine
 // BlockData is the portable representation of a block that is used in backups.
 type BlockData struct {
 	Place uint64
-	Marks []byte // which rows are hidden
+	Marks []byte // which rows are hidden, run-length encoded (see marksOf)
 	Plain []byte // the encoded rows, in the row layout of the table's current schema
 }
 

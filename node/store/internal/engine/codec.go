@@ -16,9 +16,9 @@ import (
 // also the number of bytes per row. Images and stored texts use the encodings formPixels and
 // formTexts.
 const (
-	formConstant = 0 // one float64 for all rows
-	formByte     = 1 // unsigned integers; the maximum represents a missing value
-	formShort    = 2 // like formByte, with two bytes
+	formConstant = 0 // all rows have the same value, stored once as a float64
+	formByte     = 1 // one unsigned byte per row; 255 represents a missing value
+	formShort    = 2 // one uint16 per row; 65535 represents a missing value
 	formFloat32  = 4
 	formFloat64  = 8
 )
@@ -33,8 +33,9 @@ const (
 // rowsInBlock returns the maximum number of rows in a block whose rows have width values each.
 func rowsInBlock(width int) int { return max(1, min(MaxBlockRows, maxBlockValues/width)) }
 
-// partCodes lists the splits, indexed by their stored codes. The empty split is for rows that
-// cannot be assigned until the digest of their file is known.
+// partCodes lists the splits. A block stores each row's split as an index into this list. The empty
+// string means that the row has no split yet. A row's split can depend on the digest of its file,
+// which is known only after the whole file has been read.
 var partCodes = [...]Part{Train, Validation, Held, ""}
 
 // code returns the index of p in partCodes, or -1 if p is unknown.
@@ -66,7 +67,7 @@ func (b *Batch) encode(sh *Shape) []byte {
 		}
 		for i := range b.column {
 			if b.column[i] = b.values[i*b.width+k]; math.IsNaN(b.column[i]) {
-				b.column[i] = math.NaN() // canonicalise NaN
+				b.column[i] = math.NaN() // store every NaN with the same bit pattern
 			}
 		}
 		out = appendColumn(out, b.column)
@@ -75,8 +76,8 @@ func (b *Batch) encode(sh *Shape) []byte {
 	return out
 }
 
-// appendFeedbackKeys appends a flag that is 1 if any row is feedback. In that case, it also appends
-// the feedback keys of all rows.
+// appendFeedbackKeys encodes the feedback keys of a block. If no row is feedback, it appends a
+// single 0 byte. Otherwise it appends a 1, followed by the feedback key of every row.
 func appendFeedbackKeys(out []byte, meta []Meta) []byte {
 	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.feedbackKey != FeedbackKey{} }) {
 		return append(out, 0)
@@ -161,9 +162,9 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 	return r.Close()
 }
 
-// readValues decodes the next column, image or text of a block. The place argument is the index in
-// each row at which to store the result. It returns the number of values stored per row, which is
-// between 1 and limit.
+// readValues decodes the next column, image or text of a block, and stores it in each row starting
+// at the given index (place). An image or a text occupies several values of a row. readValues
+// returns the number of values that it stored per row, which is between 1 and limit.
 func (b *Batch) readValues(r *canon.Reader, place, limit int) int {
 	form := r.Uint()
 	switch form {
@@ -259,7 +260,8 @@ func orMissing(x float64) float64 {
 // one byte per pixel.
 const formPixels = imagefile.Packed
 
-// appendPixels appends the values [from:to] of each row, which hold packed pixels.
+// appendPixels appends the image of each row to out, in the formPixels encoding. The image's packed
+// pixels are in row[from:to].
 func (b *Batch) appendPixels(out []byte, from, to int) []byte {
 	out = binary.AppendUvarint(append(out, formPixels), uint64(to-from))
 	for i := range b.Meta {

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// ErrKeyRemains is wrapped by the error of a commit that is durable but failed to destroy the old
-// wrapping key.
+// ErrKeyRemains means that a commit removed rows durably, but could not destroy the old key that
+// protected them (the wrapping key). Commit returns it wrapped in another error.
 var ErrKeyRemains = errors.New("the rows were removed, but their encryption key still exists; it " +
 	"will be destroyed at the next start")
 
@@ -39,18 +39,23 @@ func (tx *Tx) Commit() error {
 		return err
 	}
 	tx.publish(next, added, removed)
-	if tx.replayed { // journal replay; Open does the remaining steps
+	// If Open is replaying the journal, skip the cleanup below. Open does that cleanup itself.
+	if tx.replayed {
 		tx.end()
 		return nil
 	}
 	if err = tx.db.finishDestruction(); err != nil {
 		err = onlyIf(tx.destroys, fmt.Errorf("%w: %w", ErrKeyRemains, err))
 	}
-	if tx.withCommit != nil { // a migration step; Open cleans up after the last step
+	// If this commit is one step of a file format migration, skip the remaining cleanup. Open
+	// cleans up after the last step.
+	if tx.withCommit != nil {
 		tx.end()
 		return err
 	}
-	_ = tx.db.repairFeedbackIndex() // the next feedback write retries and reports the error
+	// The commit is already durable, so an error here is ignored. The next write of feedback tries
+	// the repair again and reports any error.
+	_ = tx.db.repairFeedbackIndex()
 	tx.end()
 	if tx.destroys {
 		tx.db.collectQuietly(1)
@@ -60,9 +65,9 @@ func (tx *Tx) Commit() error {
 	return err
 }
 
-// wrappingKey returns the seal.Box that encrypts the directory entries of the next state. If the
-// transaction destroys data, it first creates a new wrapping key and records the key's name in that
-// state.
+// wrappingKey returns the key with which the commit encrypts the table's index (the directory). If
+// the transaction destroys data, wrappingKey first creates a new key and records that key's name in
+// the next state.
 func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
 	if KeepsTexts(next.Schema) && !tx.db.keys.texts {
 		if err := tx.db.exclusively(tx.db.keys.markTexts); err != nil {
@@ -79,7 +84,8 @@ func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
 	return tx.db.keys.open(next.key.String())
 }
 
-// finishDestruction destroys the previous wrapping key, if it still exists.
+// finishDestruction completes the cryptographic erasure of removed rows. It destroys the key that
+// previously encrypted the table's index (the wrapping key), if that key still exists.
 func (db *DB) finishDestruction() error {
 	return db.exclusively(func() error { return db.keys.finish(db.state.Load().key) })
 }
@@ -126,8 +132,8 @@ func (tx *Tx) nextState() (*State, error) {
 	return next, nil
 }
 
-// recount updates the row counts of import records from the changed blocks, and assigns an Order to
-// each new import.
+// recount updates the row counts in the import records to match the blocks that the transaction
+// changed. It also gives each new import its sequence number (ImportRecord.Order).
 func (tx *Tx) recount() error {
 	base := tx.base.state
 	for place, b := range tx.written {
@@ -230,8 +236,9 @@ func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error
 	return nil
 }
 
-// checkpoint saves the next state to the bbolt file in one bbolt transaction. It writes the
-// journalled changes, the staged blobs that have not been written yet, and the directory entries.
+// checkpoint saves the next state to the bbolt file in one bbolt transaction. It writes the changes
+// that so far exist only in the journal, followed by this transaction's remaining blobs and its
+// directory entries.
 func (tx *Tx) checkpoint(next *State, wrap *seal.Box, added, removed []entry) error {
 	toSeal, root, keep := slices.Values(added), tx.db.sealRoot(next.root), tx.keepsJournal()
 	if tx.destroys {
@@ -282,9 +289,10 @@ func (tx *Tx) putMeta(btx *bbolt.Tx, root []byte) error {
 	return err
 }
 
-// breakIfStored is called after a commit has returned an error. It marks the database as broken if
-// the commit's root record was stored nevertheless, as can happen after a failed sync. The
-// in-memory state is then stale, and Abort would delete committed rows.
+// breakIfStored is called after a commit has returned an error. The commit may have reached the
+// file nevertheless, for example if only the sync failed. If the file contains the commit's root
+// record, breakIfStored marks the database as broken. The in-memory state is then stale, and Abort
+// would otherwise delete committed rows.
 func (db *DB) breakIfStored(root []byte) {
 	_ = db.view(func(btx *bbolt.Tx) error {
 		if bytes.Equal(btx.Bucket(bucketMeta).Get(metaRoot), root) {
@@ -300,7 +308,9 @@ func (tx *Tx) publish(next *State, added, removed []entry) {
 	db, kept := tx.db, map[uint64]bool{}
 	for _, e := range added {
 		if id := e.content().id; !tx.ownBlobs[id] {
-			kept[id] = true // the blob is reused; only the set of hidden rows changed
+			// Only the set of hidden rows changed, so the new version of the block reuses the old
+			// blob. That blob must not be deleted.
+			kept[id] = true
 		}
 	}
 	db.pins.Lock()

@@ -21,7 +21,9 @@ import (
 // file for later rows.
 func (db *DB) shrink() error {
 	if !osfile.CanReplaceMapped {
-		return nil // see shrinkClosed
+		// Windows cannot replace a memory-mapped file. There, Open compacts the file with
+		// shrinkClosed instead.
+		return nil
 	}
 	var old *bbolt.DB
 	err := db.exclusively(func() (err error) {
@@ -36,7 +38,7 @@ func (db *DB) shrink() error {
 	case old == nil:
 		return nil
 	}
-	return old.Close() // waits for readers of the old file
+	return old.Close() // Close waits until all readers of the old file have finished.
 }
 
 // shrinkClosed is the variant of shrink for Windows, which cannot replace a memory-mapped file. It
@@ -61,11 +63,11 @@ func (db *DB) shrinkClosed() error {
 	return db.open(false)
 }
 
-// Minimum amounts of free space that make compaction worthwhile. Its cost is proportional to the
-// live data, so it must reclaim a substantial fraction of the file.
+// The file is compacted only if its unused space reaches both of these limits. Compaction copies
+// all live data, so it is worthwhile only if it reclaims a substantial fraction of the file.
 const (
 	shrinkBytes = 8 << 20
-	shrinkPart  = 4 // at least a quarter of the file
+	shrinkPart  = 4 // at least 1/4 of the file must be unused
 )
 
 // replaceByCompacted replaces the file with a compacted copy if that is worthwhile. It returns the
@@ -87,7 +89,9 @@ func (db *DB) replaceByCompacted() (*bbolt.DB, error) {
 	}
 	db.bolt.Store(next)
 	if err := osfile.SyncDir(filepath.Dir(db.path)); err != nil {
-		db.broken.Store(true) // a power failure could undo the rename and lose later writes
+		// The rename may not be durable. A power failure could undo it and lose all later writes,
+		// so stop using the database.
+		db.broken.Store(true)
 		return nil, errors.Join(err, old.Close())
 	}
 	return old, nil
@@ -96,7 +100,9 @@ func (db *DB) replaceByCompacted() (*bbolt.DB, error) {
 // worthShrinking reports whether enough of the file is unused to justify compaction. There must be
 // no concurrent writes. It returns a disk-full error if there is not enough space for the copy.
 func (db *DB) worthShrinking(bolt *bbolt.DB) (bool, error) {
-	btx, err := bolt.Begin(true) // ending a write transaction updates the statistics
+	// bbolt updates its count of free pages when a write transaction ends, so start one and roll it
+	// back.
+	btx, err := bolt.Begin(true)
 	if err != nil {
 		return false, err
 	}
@@ -109,11 +115,12 @@ func (db *DB) worthShrinking(bolt *bbolt.DB) (bool, error) {
 	if free < shrinkBytes || free < size/shrinkPart {
 		return false, nil
 	}
-	return true, db.CheckSpace(int(size-free) / 2) // CheckSpace doubles its argument
+	// The copy needs size-free bytes. Pass half of that, because CheckSpace doubles its argument.
+	return true, db.CheckSpace(int(size-free) / 2)
 }
 
-// newPath returns the temporary path of the compacted copy. Open removes a file left there by a
-// crash.
+// newPath returns the temporary path of the compacted copy of the file. If a crash leaves a file at
+// this path, Open removes it.
 func (db *DB) newPath() string { return db.path + ".new" }
 
 // compact copies the data of old to a new file and syncs that file.
@@ -157,7 +164,7 @@ func copyStore(next, old *bbolt.DB) error {
 type copier struct {
 	bolt  *bbolt.DB
 	btx   *bbolt.Tx
-	bytes int // bytes written in btx
+	bytes int // bytes written in the current bbolt transaction
 }
 
 // bucket copies a bucket recursively.
@@ -189,7 +196,8 @@ func (c *copier) at(path [][]byte) (b *bbolt.Bucket, err error) {
 		}
 	}
 	if err == nil {
-		b.FillPercent = 0.95 // keys are written in order
+		// Keys are copied in sorted order, so bbolt can fill its pages almost completely.
+		b.FillPercent = 0.95
 	}
 	return b, err
 }

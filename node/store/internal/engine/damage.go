@@ -16,7 +16,9 @@ import (
 type knownDamage struct {
 	mu    sync.Mutex      // guards the fields below
 	blobs map[uint64]bool // blob ids of damaged blocks
-	pages error           // damage to the file's pages or directory entries; blocks all writes
+	// pages describes damage to the file's pages or to its directory entries. While it is not nil,
+	// all writes fail.
+	pages error
 }
 
 // set records whether b is damaged.
@@ -37,7 +39,7 @@ func (d *knownDamage) set(b *Block, damaged bool) {
 // from 1, and the number of damaged rows.
 type damagedRows struct{ first, count int }
 
-// in returns, by import id, the rows that are known to be damaged in the given state.
+// in returns the known damaged rows of each import in the state st, keyed by import id.
 func (d *knownDamage) in(st *State) map[string]damagedRows {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -56,8 +58,8 @@ func (d *knownDamage) in(st *State) map[string]damagedRows {
 	return found
 }
 
-// writable returns an error if the file's pages are damaged, because a write could then overwrite
-// rows.
+// writable returns an error if the file's page structure is known to be damaged. Writing to such a
+// file could overwrite stored rows.
 func (d *knownDamage) writable() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -113,8 +115,8 @@ func (db *DB) Damage() string {
 	return strings.Join(texts, "; ") + "; " + RepairHint
 }
 
-// VerifyBlock reads the current block with the given Block.Place, if there is one, and records
-// whether it is damaged.
+// VerifyBlock reads the block with the given sequence number (Block.Place), and records whether the
+// block is damaged. It does nothing if the block no longer exists.
 func (db *DB) VerifyBlock(place uint64, rows *Rows) error {
 	sn := db.Pin()
 	defer sn.Close()
@@ -202,5 +204,6 @@ func (db *DB) VerifyFile(ctx context.Context) error {
 		db.StopWrites(err)
 		return err
 	}
-	return nil // errors other than damage are ignored; they will recur during the repair
+	// Errors other than damage are ignored here, because they will occur again during the repair.
+	return nil
 }

@@ -18,18 +18,22 @@ import (
 // DB is the open database of one table. It is safe for concurrent use. Only one process at a time
 // may open it.
 type DB struct {
-	path     string
-	maxSize  int64                    // file size in bytes above which new rows are rejected
-	bolt     atomic.Pointer[bbolt.DB] // replaced by shrink
-	writes   sync.Mutex               // held while writing to bolt or the key file, or replacing bolt
-	closed   bool                     // guarded by writes
-	box      *seal.Box
-	now      func() time.Time
-	erasures atomic.Uint64 // see Snapshot.Erased
+	path    string
+	maxSize int64                    // file size in bytes above which new rows are rejected
+	bolt    atomic.Pointer[bbolt.DB] // the open bbolt file; compaction replaces it
+	// writes is held while writing to the bbolt file or the key file, and while compaction replaces
+	// the bbolt file.
+	writes sync.Mutex
+	closed bool // set by Close; guarded by the writes mutex
+	box    *seal.Box
+	now    func() time.Time
+	// erasures counts the committed erasures, and Close increments it too. Snapshot.Erased checks
+	// whether it has changed.
+	erasures atomic.Uint64
 	log      *slog.Logger
 	changed  chan struct{} // signalled when the rows or the schema change
 
-	beforeWrite func() error // see Config
+	beforeWrite func() error // test hook; see Config.BeforeWrite
 	// broken is true if bbolt panicked and may still hold its locks, or if the file no longer
 	// matches the in-memory state.
 	broken atomic.Bool
@@ -37,23 +41,36 @@ type DB struct {
 
 	state               atomic.Pointer[State]
 	lastBlob, lastPlace atomic.Uint64 // highest blob id and Block.Place allocated so far
-	mapped              atomic.Int64  // bytes read since the last releaseMapping
+	// mapped is the number of bytes read from the memory-mapped file since its pages were last
+	// released (see releaseMapping).
+	mapped atomic.Int64
 
-	edits     chan struct{} // the edit lock, held by the transaction that may commit
-	keys      *keyFile      // guarded by edits
-	hintDrift uint64        // guarded by edits; see feedbackindex.go
+	// edits is a channel of capacity 1 that serves as the edit lock. A transaction must hold this
+	// lock to commit.
+	edits chan struct{}
+	keys  *keyFile // the table's key file; guarded by the edit lock
+	// hintDrift is the difference between the checksum of the feedback index and that of the
+	// feedback rows. It is 0 if the index is up to date. It is guarded by the edit lock.
+	hintDrift uint64
 
-	journal journal // guarded by edits
+	journal journal // write-ahead log for small commits; guarded by the edit lock
 
-	mu      sync.Mutex // guards staging; acquire after edits
-	staging int        // number of open transactions started by Begin
+	// mu guards the staging field. Code that needs both mu and the edit lock must acquire the edit
+	// lock first.
+	mu      sync.Mutex
+	staging int // number of open transactions started by Begin
 
-	pins      sync.Mutex // guards the fields below; also held when replacing state
+	// pins guards the fields below. It is also held while a commit replaces the state field.
+	pins      sync.Mutex
 	snapshots map[*Snapshot]struct{}
 	epoch     epoch
 	retired   []retiredBlob
-	saved     uint64            // version of the state saved in the bbolt file; see journal.go
-	unsaved   map[uint64][]byte // encrypted blobs that no checkpoint has saved yet, by id
+	// saved is the version of the last State that was written to the bbolt file. Later states exist
+	// only in the journal and in memory.
+	saved uint64
+	// unsaved holds the encrypted blobs of journalled commits, keyed by blob id. They stay here
+	// until a checkpoint writes them to the bbolt file.
+	unsaved map[uint64][]byte
 }
 
 // Names of the store's files in the node's directory.
@@ -62,8 +79,9 @@ const (
 	KeysFileName = "store.keys"
 )
 
-// layout is the version of the file format. The string of a future version must differ from this
-// one in more than one bit, or it will be mistaken for a damaged copy of this string.
+// layout is the version of the file format. A stored version that differs from this string in only
+// one bit is treated as file damage. The string of any future version must therefore differ in at
+// least two bits.
 const layout = "3"
 
 var (
@@ -76,7 +94,8 @@ var (
 )
 
 // catchDamage calls f and converts bbolt panics and memory faults into errors. These occur if the
-// file is modified while it is open, or if the disk fails. After the first one, every call fails.
+// file is modified while it is open, or if the disk fails. After the first panic or fault, the
+// database is marked as broken and every later call fails.
 func (db *DB) catchDamage(f func() error) (err error) {
 	if db.broken.Load() {
 		return withRepairHint(damagef("an earlier read or write failed"))
@@ -141,11 +160,13 @@ func (db *DB) exclusively(f func() error) error {
 	})
 }
 
-// Close checkpoints the journal, unless a transaction is in progress, and closes the files. It
-// leaves a broken store open, because closing would deadlock on the locks that bbolt still holds.
+// Close closes the table's files. If no transaction holds the edit lock, it first moves the
+// journalled changes into the bbolt file. If the database is broken (see Broken), Close leaves the
+// files open, because closing them would deadlock on the locks that bbolt still holds.
 func (db *DB) Close() error {
 	if tx := db.tryEdit(); tx != nil {
-		_ = tx.EndJournal() // on failure, the next Open replays the journal
+		// If this fails, the changes stay in the journal, and the next Open replays them.
+		_ = tx.EndJournal()
 		tx.Abort()
 	}
 	db.pins.Lock()

@@ -15,16 +15,18 @@ import (
 // delta is the journal record of a small transaction. It holds the changed import records and
 // values in full, but only the changed rows of each block.
 type delta struct {
-	imports []*ImportRecord // changed records, in their new state
+	imports []*ImportRecord // new contents of the changed import records
 	blocks  []blockDelta
-	values  map[string][]byte // nil for a removed value
+	values  map[string][]byte // changed values by name; nil means removed
 	hints   map[FeedbackKey]uint64
-	growth  []byte // JSON of []columnDelta; nil if the schema is unchanged
+	// growth holds the extensions of the schema, as a JSON-encoded []columnDelta. It is nil if the
+	// schema is unchanged.
+	growth []byte
 }
 
 // blockDelta is the difference between two consecutive versions of a block.
 type blockDelta struct {
-	*Block       // the new version
+	*Block       // the new version of the block
 	at     []int // indexes of the changed rows
 	plain  []byte
 }
@@ -43,7 +45,7 @@ func (tx *Tx) delta() (d *delta, ok bool) {
 		if !ok {
 			return nil, false
 		}
-		d.growth, _ = json.Marshal(grown) // cannot fail for a valid schema
+		d.growth, _ = json.Marshal(grown) // encoding cannot fail for a valid schema
 	}
 	for _, r := range tx.Imports() {
 		if tx.imports[r.ID] != nil {
@@ -176,7 +178,7 @@ func (tx *Tx) apply(d *delta) error {
 	for _, r := range d.imports {
 		if own := tx.EditImport(r.ID); own == nil {
 			tx.AddImport(*r)
-		} else { // keep the row counts, which Commit updates
+		} else { // keep the existing row counts; Commit updates them from the blocks
 			counted := *own
 			*own = *r
 			own.Rows, own.Hidden = counted.Rows, counted.Hidden
@@ -201,8 +203,9 @@ func (tx *Tx) apply(d *delta) error {
 	return nil
 }
 
-// applyBlock applies the changed rows in d to their block. A damaged block remains damaged, but its
-// row counts are updated.
+// applyBlock replays a journalled change to one block, by combining the changed rows in d with the
+// block's stored rows. If the stored block is damaged, it remains damaged and only its row counts
+// are updated.
 func (tx *Tx) applyBlock(d blockDelta) error {
 	tx.db.lastPlace.Store(max(tx.db.lastPlace.Load(), d.Place))
 	var before, differ Rows
@@ -238,8 +241,8 @@ func (tx *Tx) applyBlock(d blockDelta) error {
 	return tx.write(d.ImportID, &after)
 }
 
-// loseBlock adds the block that d describes as a damaged block. It is used when the journal changes
-// a block that is missing from the directory, so that the block's earlier rows are lost.
+// loseBlock adds block d and marks it as damaged. It is called when the journal changes a block
+// that is missing from the directory, which means that the block's earlier rows are lost.
 func (tx *Tx) loseBlock(d blockDelta) (err error) {
 	damaged := *d.Block
 	damaged.body, err = tx.stage(nil)
@@ -247,9 +250,9 @@ func (tx *Tx) loseBlock(d blockDelta) (err error) {
 	return err
 }
 
-// columnDelta records in the journal how a column of the schema was extended. The journal stores
-// only the difference, because a single row can add an item to a catalogue that fills hundreds of
-// pages.
+// columnDelta is the journal's record of how one column of the schema was extended. A single new
+// row can add a category to a list that fills hundreds of pages, so the journal stores only the
+// additions instead of the whole schema.
 type columnDelta struct {
 	At       int      // index of the column
 	Words    []string // categories appended to the column
@@ -257,8 +260,8 @@ type columnDelta struct {
 	LongTail bool
 }
 
-// schemaDelta returns the difference between two schemas. ok is false if a list of columnDelta
-// cannot express it.
+// schemaDelta returns the categories and range changes that turn the first schema into the second.
+// ok is false if the schemas also differ in some other way.
 func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	if before == nil || len(before.Columns) != len(after.Columns) {
 		return nil, false

@@ -15,15 +15,19 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// entry is an item in the table's directory: a block, an import record or a value. Each entry is
-// stored under a bbolt key called its slot, and is encrypted with the wrapping key.
+// entry is an item in the table's index (the directory): a block, an import record or a named
+// value. Each entry is stored under a bbolt key, which is called its slot. All entries are
+// encrypted with the table's wrapping key.
 type entry interface {
 	slot() string
 	encode() []byte
-	content() blob // the zero blob if all data is stored inline
+	// content returns the blob that holds the entry's data. It returns the zero blob if the entry
+	// itself holds all of the data.
+	content() blob
 }
 
-// The first byte of a slot identifies the kind of entry.
+// Each directory entry is stored under a bbolt key (its slot). The first byte of that key
+// identifies the kind of entry.
 const (
 	slotBlock  = 'b'
 	slotImport = 'i'
@@ -34,10 +38,12 @@ func numberedSlot(kind byte, n uint64) string {
 	return string(binary.BigEndian.AppendUint64([]byte{kind}, n))
 }
 
-// entryPlace returns the associated data that binds an encrypted entry to its slot.
+// entryPlace returns the associated data for the authenticated encryption of a directory entry. It
+// contains the entry's bbolt key (its slot), so the entry cannot be decrypted in any other slot.
 func entryPlace(slot string) []byte { return []byte("entry|" + slot) }
 
-// entrySum returns an entry's contribution to the checksum root.sum.
+// entrySum returns a hash of one directory entry. The sum of these hashes over all entries is the
+// directory's checksum, root.sum.
 func entrySum(e entry) uint64 {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(e.slot()), e.content().id))
 	return binary.BigEndian.Uint64(sum[:])
@@ -65,8 +71,9 @@ var (
 	metaSchema = []byte("schema")
 )
 
-// metaPlace returns the associated data that binds an encrypted value in the meta bucket to its
-// bbolt key.
+// metaPlace returns the associated data for the authenticated encryption of a value in the meta
+// bucket. It contains the value's bbolt key, so the value cannot be decrypted under any other bbolt
+// key.
 func metaPlace(key []byte) []byte { return append([]byte("meta|"), key...) }
 
 func (db *DB) sealRoot(r root) []byte {
@@ -140,15 +147,16 @@ func (db *DB) loadDirectory(btx *bbolt.Tx, st *State) error {
 	return nil
 }
 
-// sort sorts the imports and values of st, which must not be published yet.
+// sort orders the imports of st by age and its values by name. It modifies st, so st must not be
+// visible to readers yet.
 func (st *State) sort() {
 	slices.SortFunc(st.Imports,
 		func(a, b *ImportRecord) int { return cmp.Compare(a.Order, b.Order) })
 	slices.SortFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 }
 
-// load decodes an entry and adds it to st, which must not be published yet. Blocks must be loaded
-// in order of Block.Place.
+// load decodes a directory entry and adds it to st. It modifies st, so st must not be visible to
+// readers yet. Blocks must be loaded in order of Block.Place.
 func (st *State) load(slot string, plain []byte) error {
 	if slot[0] == slotImport {
 		r := &ImportRecord{}

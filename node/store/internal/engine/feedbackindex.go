@@ -11,16 +11,17 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Each feedback row stores the FeedbackKey of its prediction. The feedback index maps that key to
-// the block that holds the row. Index entries are only hints: a prediction counts as having an
-// outcome only if the block really contains the row. The index can therefore lag behind a large
-// transaction, and can be rebuilt.
+// A feedback row holds the true outcome of a prediction, together with the FeedbackKey that
+// identifies the prediction. The feedback index maps each such key to the block that holds the row.
+// Index entries are called hints, because a lookup always checks that the block really contains the
+// row. The index can therefore lag behind a large transaction, and can be rebuilt.
 //
 // DB.hintDrift detects such a lag by comparing two checksums. It is the sum of hintSum over the
 // index, minus the same sum over all feedback rows, so it is 0 when the index matches the rows.
 
-// FeedbackKey identifies a feedback row. It is a digest of the prediction id, the row within the
-// prediction, and the item's position in a basket.
+// FeedbackKey identifies a feedback row, which holds the true outcome of a prediction. It is a
+// digest of the prediction id and the row's position within the prediction. If the outcome consists
+// of several items (a basket), the digest also covers the item's position.
 type FeedbackKey = [16]byte
 
 // FeedbackKeyOf returns the FeedbackKey for a prediction id.
@@ -29,12 +30,14 @@ func FeedbackKeyOf(id string) FeedbackKey {
 	return FeedbackKey(h[:])
 }
 
-// hintSum hashes a feedback key and a Block.Place into a term of the feedback index's checksum.
+// hintSum returns a hash of one entry of the feedback index: a feedback key and the Block.Place of
+// its block. The sum of these hashes is the index's checksum.
 func hintSum(d FeedbackKey, place uint64) uint64 {
 	return (binary.BigEndian.Uint64(d[:]) ^ place) * (binary.BigEndian.Uint64(d[8:])<<1 | 1)
 }
 
-// hintSumOf returns the sum of hintSum over the rows of e, or 0 if e is not a block.
+// hintSumOf returns the checksum of a block's feedback keys (see hintSum). It returns 0 if the
+// directory entry e is not a block.
 func hintSumOf(e entry) uint64 {
 	if b, is := e.(*Block); is {
 		return b.hintSum
@@ -88,8 +91,9 @@ func (tx *Tx) RepairFeedbackIndex() error { return tx.db.repairFeedbackIndex() }
 // removal can cost a page of memory.
 const maxDroppedHints = 512
 
-// dropHints marks keys for removal from the feedback index at commit, up to maxDroppedHints.
-// repairFeedbackIndex removes the rest later.
+// dropHints schedules the given keys for removal from the feedback index when the transaction
+// commits. It ignores new keys once the transaction has maxDroppedHints index changes.
+// repairFeedbackIndex removes those keys later.
 func (tx *Tx) dropHints(answers ...FeedbackKey) {
 	for _, d := range answers {
 		if _, changed := tx.hints[d]; changed || len(tx.hints) < maxDroppedHints {
@@ -98,7 +102,7 @@ func (tx *Tx) dropHints(answers ...FeedbackKey) {
 	}
 }
 
-// dropHintsOf calls dropHints for the rows of b.
+// dropHintsOf schedules the keys of the rows in block b for removal from the feedback index.
 func (tx *Tx) dropHintsOf(b *Block) {
 	var rows Rows
 	if b.hintSum != 0 && len(tx.hints) < maxDroppedHints && tx.Read(b.Place, &rows) == nil {
@@ -108,8 +112,8 @@ func (tx *Tx) dropHintsOf(b *Block) {
 	}
 }
 
-// hintDrift returns how much DB.hintDrift changes when the transaction's updates are applied to the
-// feedback index.
+// hintDrift returns the amount by which the transaction's updates to the feedback index change that
+// index's checksum. The commit adds this amount to DB.hintDrift.
 func (tx *Tx) hintDrift() (drift uint64, err error) {
 	for d, place := range tx.hints {
 		old, err := tx.db.hintFor(d)
@@ -126,7 +130,8 @@ func (tx *Tx) hintDrift() (drift uint64, err error) {
 	return drift, nil
 }
 
-// putHints writes entries to the feedback index. A place of 0 deletes the entry.
+// putHints writes entries to the feedback index. The map gives the Block.Place for each feedback
+// key. A value of 0 deletes the key from the index.
 func putHints(btx *bbolt.Tx, hints map[FeedbackKey]uint64) (err error) {
 	all := btx.Bucket(bucketFeedback)
 	for d, place := range hints {
@@ -142,7 +147,8 @@ func putHints(btx *bbolt.Tx, hints map[FeedbackKey]uint64) (err error) {
 	return nil
 }
 
-// loadHintDrift recomputes db.hintDrift by comparing the stored feedback index with st.
+// loadHintDrift compares the checksum of the feedback index in the file with the checksum of the
+// feedback rows in st. It stores the difference in db.hintDrift.
 func (db *DB) loadHintDrift(btx *bbolt.Tx, st *State) error {
 	db.hintDrift = 0
 	for _, b := range st.Blocks {
@@ -164,7 +170,7 @@ type hint struct {
 
 // Limits on the memory use of repairFeedbackIndex.
 const (
-	hintsPerPass  = 1 << 17 // index entries held in memory
+	hintsPerPass  = 1 << 17 // approximate number of index entries held in memory at once
 	hintsPerWrite = 1 << 14 // consecutive index entries processed in one bbolt transaction
 )
 
@@ -196,15 +202,19 @@ func (db *DB) repairFeedbackIndex() error {
 	return nil
 }
 
-// hintRepair holds the state of one pass of repairFeedbackIndex.
+// hintRepair holds the state of one pass of repairFeedbackIndex. Each pass repairs the index
+// entries for one range of feedback keys.
 type hintRepair struct {
-	from    []byte // next key to process; nil when the pass is done
-	end     int    // exclusive upper bound on the first byte of this pass's keys
-	want    []hint // correct entries that remain to be checked, sorted by key
+	from []byte // next key to process; nil when the pass is done
+	end  int    // this pass covers only keys whose first byte is less than end
+	// want holds the entries that the index should contain, sorted by key. Each entry is removed
+	// from this list once it has been checked.
+	want    []hint
 	damaged map[uint64]bool
 }
 
-// gather collects the feedback keys in this pass's range from the rows.
+// gather reads the feedback rows, and fills m.want with the index entries that this pass's range of
+// keys should have. It also records which blocks are damaged.
 func (m *hintRepair) gather(sn *Snapshot) error {
 	var rows Rows
 	m.damaged = map[uint64]bool{}
@@ -229,7 +239,9 @@ func (m *hintRepair) gather(sn *Snapshot) error {
 	return nil
 }
 
-// write repairs the next batch of index entries. It keeps entries that point to damaged blocks.
+// write compares the next batch of stored index entries with the correct entries in m.want. It adds
+// missing entries and deletes stale ones. Entries that point to a damaged block are kept, because
+// that block's rows cannot be checked.
 func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 	all := btx.Bucket(bucketFeedback)
 	var stale [][]byte
@@ -240,7 +252,9 @@ func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 		if k != nil && int(k[0]) >= m.end {
 			k = nil
 		}
-		order := -1 // result of comparing the stored key with the next key in m.want
+		// order is negative if the stored key k sorts before the next correct key (m.want[0]), 0 if
+		// the two are equal, and positive otherwise.
+		order := -1
 		m.from = k
 		if len(m.want) > 0 {
 			if order = bytes.Compare(k, m.want[0].key[:]); k == nil || order > 0 {

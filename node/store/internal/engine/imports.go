@@ -9,32 +9,38 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// FeedbackID is the id of the import that holds all feedback.
+// FeedbackID is the id of the import that holds all feedback: the true outcomes that were reported
+// for predictions.
 const FeedbackID = "feedback"
 
-// RecoveredFile is the file name given to a salvaged import whose record was lost.
+// RecoveredFile is a substitute file name. A repair uses it when it recovers an import's rows from
+// a damaged store, but the record with the original file name is lost.
 const RecoveredFile = "recovered"
 
 // Import describes an imported file, or the import that holds all feedback.
 type Import struct {
-	ID     string `json:"id"`     // identifies the import, for example in Delete
-	File   string `json:"file"`   // name of the file
-	Digest string `json:"sha256"` // hex digest of the file's bytes and row filter; empty for feedback
+	ID   string `json:"id"`   // identifies the import, for example in Delete
+	File string `json:"file"` // name of the file
+	// Digest is the hex-encoded digest of the file's bytes and of any row filter used for the
+	// import. It is empty for feedback.
+	Digest string `json:"sha256"`
 	Schema string `json:"schema"` // hex digest of the schema
 	// Time is the time of the import. For feedback, it is the time of the newest row.
 	Time       time.Time `json:"time"`
-	Rows       int       `json:"rows"`              // number of rows in the store
+	Rows       int       `json:"rows"`              // number of the import's rows in the store
 	Train      int       `json:"train"`             // rows in the training split
 	Validation int       `json:"validation"`        // rows in the validation split
 	Held       int       `json:"held"`              // rows in the held-out test split
 	Skipped    int       `json:"skipped,omitempty"` // invalid rows that were skipped
 }
 
-// ImportRecord is the directory entry for an import.
+// ImportRecord is the stored description of an import. It is an entry in the table's index (the
+// directory).
 type ImportRecord struct {
 	Import
 	Shares Shares `json:"shares"`
-	// Order is the import's sequence number, starting at 1. Rows are read in this order.
+	// Order is the import's sequence number, starting at 1. The imports of a table are read in this
+	// order.
 	Order    uint64 `json:"order"`
 	Feedback bool   `json:"feedback,omitempty"` // true for the import that holds prediction outcomes
 	Open     bool   `json:"open,omitempty"`     // true for a streaming import; see OpenImport
@@ -42,15 +48,15 @@ type ImportRecord struct {
 	// ByKey is true if each row's split depends only on the row's key. For feedback, it is true if
 	// the split depends only on the prediction to which the row belongs.
 	ByKey bool `json:"by_key,omitempty"`
-	// Lost is the number of rows lost to file damage. The import's record is kept even if none of
-	// its rows remain. Rows that are imported again then keep their original arrival day, and do
-	// not get a second privacy budget.
+	// Lost is the number of rows that were lost to file damage. The import's record is kept even if
+	// all of its rows were lost. If the lost rows are imported again, the record lets them keep
+	// their original arrival day, so that they do not get a second privacy budget.
 	Lost int `json:"lost,omitempty"`
-	// Partial is true if some rows of the sheet were skipped because other imports of the same
-	// workbook contained them.
+	// Partial is true if this import read a sheet of a workbook and skipped some of its rows. Those
+	// rows were already in other imports of the same workbook.
 	Partial bool `json:"partial,omitempty"`
-	// Forms holds the format options with which the sheet was read. It is set only for a workbook
-	// with several sheets.
+	// Forms holds the format options with which the imported sheet was read. It is set only if the
+	// file is a workbook with several sheets.
 	Forms SheetFormat `json:"forms,omitzero"`
 	ValidationResult
 	ReadSettings
@@ -63,25 +69,26 @@ type ValidationResult struct {
 	Warnings []string       `json:"doubts,omitempty"`  // warnings raised when the rows were stored
 	WarnedAt int64          `json:"doubted,omitempty"` // time of the warnings, in Unix seconds
 
-	// Pending holds, for each column, the corrections that would clear its warnings.
+	// Pending holds the corrections that would clear the validation warnings, keyed by column.
 	Pending map[string]validate.Pending `json:"pending,omitempty"`
-	// Codes holds the code of each element of Warnings. Versions before protocol 5 do not store it.
+	// Codes holds the machine-readable code of each element of Warnings. Versions of choir before
+	// protocol version 5 do not store these codes.
 	Codes []reasons.Warning `json:"doubt_codes,omitempty"`
 }
 
-// ReadSettings identifies the settings with which a file was read. It is zero if there were no
-// settings, and for imports made by older versions of choir. Sheet is known only after the file has
-// been opened.
+// ReadSettings identifies the format options and the workbook sheet with which a file was read. It
+// is zero if neither was specified, and for imports made by older versions of choir. The Sheet
+// field is known only after the file has been opened.
 type ReadSettings struct {
-	// Settings is a digest of the settings. They are not stored in full, because they may contain
-	// row values.
+	// Settings is a digest of the format options. The options themselves are not stored, because
+	// they may contain row values.
 	Settings string `json:"settings,omitempty"`
 	// Sheet is a digest of the sheet's name, if the file is a workbook with several sheets.
 	Sheet string `json:"sheet,omitempty"`
 }
 
-// SheetFormat holds the format options with which a sheet was read. These include the options that
-// the table had stored at the time, as well as those given as flags.
+// SheetFormat holds the format options with which a sheet of a workbook was read. It covers both
+// the options given as flags and the options that the table had saved at the time of the import.
 type SheetFormat struct {
 	Numbers string `json:"numbers,omitempty"`
 	Dates   string `json:"dates,omitempty"`
@@ -97,12 +104,13 @@ func (r *ImportRecord) encode() []byte { return r.Encode() }
 // Encode returns the record as JSON.
 func (r *ImportRecord) Encode() []byte {
 	c := *r
-	if c.Time = c.Time.UTC(); c.Time.Year() < 0 || c.Time.Year() > 9999 { // JSON encoding would fail
+	// JSON cannot encode a year outside 0 to 9999, so store the zero time instead.
+	if c.Time = c.Time.UTC(); c.Time.Year() < 0 || c.Time.Year() > 9999 {
 		c.Time = time.Time{}
 	}
 	b, err := json.Marshal(c)
 	if err != nil {
-		panic(err) // unreachable: only an out-of-range time can fail
+		panic(err) // unreachable: only an out-of-range time fails, and that is handled above
 	}
 	return b
 }

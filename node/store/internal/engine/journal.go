@@ -22,24 +22,27 @@ import (
 // block and about a dozen of bbolt's own pages, which wears out flash storage when rows arrive one
 // at a time. A small transaction therefore writes only its changes, usually as one journal page,
 // and keeps its blobs and directory entries in memory. The next ordinary commit is a checkpoint: it
-// saves them to the bbolt file and restarts the journal. After a crash, Open replays the journal.
+// saves those blobs and entries to the bbolt file and restarts the journal. After a crash, Open
+// replays the journal.
 //
-// The journal's key is derived from the wrapping key and the root of the last checkpoint. Pages
-// written before that checkpoint cannot be decrypted, and destroying rows also makes old copies of
-// the journal unreadable.
+// The journal's encryption key is derived from the wrapping key and the root record of the last
+// checkpoint. Pages written before that checkpoint therefore cannot be decrypted. Destroying rows
+// replaces the wrapping key, so it also makes old copies of the journal unreadable.
 const (
 	journalSuffix = ".journal"
-	// journalLayout is the format version that is stored while the journal may hold rows. Versions
-	// of choir without journal support then reject the store instead of overlooking those rows.
-	// Close writes the normal version (layout) back.
+	// journalLayout is the format version that the bbolt file carries while some rows may exist
+	// only in the journal. Versions of choir without journal support then reject the store instead
+	// of overlooking those rows. Close restores the normal format version.
 	journalLayout = layout + "+journal"
 
 	JournalPages = 128
 	pageBytes    = 4096
-	// payload bytes per page, after a header of three numbers
+	// pageRoom is the number of data bytes that fit in one journal page. The rest of the page holds
+	// the encryption overhead and a header of three numbers.
 	pageRoom = pageBytes - seal.Overhead - 8
 
-	// Maximum numbers of rows and of journal pages in a small transaction.
+	// A transaction may use the journal only if it writes at most smallRows rows and fits in
+	// smallPages journal pages.
 	smallRows  = 64
 	smallPages = 8
 	// unsavedBytes is the maximum total size of the blobs held in memory until a checkpoint.
@@ -48,12 +51,18 @@ const (
 
 // journal holds the changes committed since the last checkpoint. It is guarded by the edit lock.
 type journal struct {
-	marked bool      // true if the bbolt file's format version is journalLayout
-	file   *os.File  // nil until the first small transaction; replacing it needs DB.writes too
-	box    *seal.Box // nil if the next commit must be a checkpoint
-	next   int       // index of the next page to write
+	marked bool // true if the bbolt file's format version is journalLayout
+	// file is the open journal file. It is nil until the first small transaction. Code that changes
+	// this field must hold DB.writes as well as the edit lock.
+	file *os.File
+	// box encrypts new journal pages. If it is nil, the next commit cannot use the journal and must
+	// write to the bbolt file.
+	box  *seal.Box
+	next int // index of the next page to write
 
-	entries map[string]entry // by slot; nil for a removed entry
+	// entries holds the directory entries that have changed since the last checkpoint, keyed by
+	// bbolt key. A nil element means that the entry was removed.
+	entries map[string]entry
 	hints   map[FeedbackKey]uint64
 	grown   bool // true if the schema is newer than the one in the bbolt file
 }
@@ -66,8 +75,8 @@ func journalBox(wrap *seal.Box, root []byte) *seal.Box {
 	return wrap.Sub(fmt.Sprintf("journal %x", sha256.Sum256(root)))
 }
 
-// openJournal creates the journal file at its full size, so that later writes modify only their own
-// pages. If it fails, all commits go directly to the bbolt file.
+// openJournal creates the journal file at its full size, so that each later commit modifies only
+// the pages that it writes. If the file cannot be created, commits go directly to the bbolt file.
 func (db *DB) openJournal() error {
 	f, err := osfile.OpenFile(db.journalPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
@@ -86,8 +95,9 @@ func (db *DB) openJournal() error {
 	return nil
 }
 
-// blankPage returns the filler for unused journal pages. Because of the filler, an intact journal
-// never has a page that looks wiped (see hasWipedPage), even after an interrupted write.
+// blankPage returns the text that fills unused journal pages. A page of zeros would look like data
+// that the disk has lost (see hasWipedPage). With this filler, an intact journal never has such a
+// page, even after an interrupted write.
 func blankPage() []byte { return bytes.Repeat([]byte("unused \n"), pageBytes/8) }
 
 // hasWipedPage reports whether either of the first two pages of b consists of one repeated byte,
@@ -105,12 +115,13 @@ func hasWipedPage(b []byte) bool {
 // closeJournal closes the journal file. The caller must hold db.writes.
 func (db *DB) closeJournal() {
 	if db.journal.file != nil {
-		_ = db.journal.file.Close() // all writes are already synced
+		_ = db.journal.file.Close() // no data can be lost here: every write was already synced
 	}
 }
 
-// keepsJournal reports whether the journal remains in use after the transaction's checkpoint. For a
-// small transaction, it creates the journal file if necessary.
+// keepsJournal is called when the transaction commits to the bbolt file. It reports whether the
+// journal should stay available for later commits. If the transaction is small and there is no
+// journal file yet, keepsJournal creates one.
 func (tx *Tx) keepsJournal() bool {
 	j := &tx.db.journal
 	if tx.small && j.file == nil && !j.marked {
@@ -145,7 +156,9 @@ func (tx *Tx) writeJournal() bool {
 		}
 		return syncData(j.file)
 	})
-	if err != nil { // fall back to a checkpoint, which reports any persistent error
+	// If the journal cannot be written, the caller commits to the bbolt file instead. That commit
+	// reports the error if the problem persists.
+	if err != nil {
 		j.box = nil
 		return false
 	}
@@ -153,8 +166,8 @@ func (tx *Tx) writeJournal() bool {
 	return true
 }
 
-// seal splits an encoded delta into encrypted journal pages. Each page records the indexes of the
-// delta's first and last pages.
+// seal splits the encoded journal record of one transaction into encrypted pages. Each page stores
+// the indexes of the record's first and last pages.
 func (j *journal) seal(encoded []byte) (pages []byte) {
 	page, last := j.next, j.next+(len(encoded)-1)/pageRoom
 	for piece := range slices.Chunk(encoded, pageRoom) {
@@ -188,8 +201,8 @@ func (tx *Tx) keepInMemory(added, removed []entry) {
 	maps.Copy(tx.db.unsaved, tx.pending)
 }
 
-// unsavedBlob returns the ciphertext of a blob that has not been checkpointed yet, or nil for any
-// other blob.
+// unsavedBlob returns the ciphertext of a blob that is held in memory because it has not been
+// written to the bbolt file yet. It returns nil for any other blob.
 func (db *DB) unsavedBlob(id uint64) []byte {
 	db.pins.Lock()
 	defer db.pins.Unlock()
@@ -230,7 +243,8 @@ func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) 
 }
 
 // restartJournal resets the journal after a checkpoint has saved the state with the given version.
-// Future journal pages are encrypted with the given box. If the box is nil, the journal is removed.
+// The box argument is the key that will encrypt future journal pages. If that argument is nil, the
+// journal file is removed.
 func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	j := &db.journal
 	db.pins.Lock()
@@ -242,7 +256,8 @@ func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	}
 	db.pins.Unlock()
 	if box == nil && (j.marked || j.file != nil) {
-		_ = db.exclusively(func() error { // on failure, the next Open removes the file
+		// If the journal file cannot be removed now, the next Open removes it.
+		_ = db.exclusively(func() error {
 			db.closeJournal()
 			j.file = nil
 			return os.Remove(db.journalPath())
@@ -252,7 +267,8 @@ func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	j.grown = false
 }
 
-// endJournal writes a checkpoint and removes the journal, if there is one.
+// endJournal moves the journalled changes into the bbolt file and removes the journal. It does
+// nothing if there is no journal.
 func (db *DB) endJournal() error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {
@@ -262,8 +278,8 @@ func (db *DB) endJournal() error {
 	return tx.EndJournal()
 }
 
-// EndJournal commits the transaction as a checkpoint and removes the journal. It does nothing if
-// there is no journal.
+// EndJournal commits the transaction directly to the bbolt file, together with all journalled
+// changes, and removes the journal. It does nothing if there is no journal.
 func (tx *Tx) EndJournal() error {
 	if j := &tx.db.journal; !j.marked && j.file == nil {
 		return nil
@@ -285,7 +301,9 @@ func (db *DB) replayJournal() error {
 		return err
 	}
 	if !db.journal.marked {
-		_ = os.Remove(db.journalPath()) // any leftover journal is obsolete
+		// The bbolt file's format version shows that no journal is in use, so any journal file that
+		// is left is obsolete.
+		_ = os.Remove(db.journalPath())
 		return nil
 	}
 	found, err := db.readJournal(db.journalPath(), root)
@@ -302,14 +320,16 @@ func (db *DB) replayJournal() error {
 // journalContents is the result of reading a journal file.
 type journalContents struct {
 	sound   []*delta
-	damaged bool     // true if some deltas that followed the intact ones were lost
-	later   []*delta // readable deltas that follow the damage
+	damaged bool     // true if part of the journal is lost or unreadable
+	later   []*delta // readable journal records that come after the damaged part
 }
 
-// readJournal reads the journal that was written after a checkpoint. The checkpoint is identified
-// by its encrypted root record. The journal ends at the first page that cannot be decrypted, which
-// is normal after an interrupted write. The journal counts as damaged if that page is wiped or is
-// followed by another delta.
+// readJournal reads the journal that was written after a checkpoint. The root argument is the
+// encrypted root record of that checkpoint.
+//
+// The journal ends at the first page that cannot be decrypted. Such a page is normal after an
+// interrupted write. It indicates damage if it has been wiped (see hasWipedPage), or if the record
+// of a later transaction follows it.
 func (db *DB) readJournal(path string, root []byte) (found journalContents, err error) {
 	all, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -321,8 +341,10 @@ func (db *DB) readJournal(path string, root []byte) (found journalContents, err 
 	}
 	box, cut := journalBox(wrap, root), false
 	var encoded []byte
-	var from, pieces uint64 // first page of the current delta, and its pages read so far
-	var end uint64          // index of the page after the last intact delta
+	// These variables track the journal record that is being read: the index of its first page, and
+	// the number of its pages read so far.
+	var from, pieces uint64
+	var end uint64 // index of the page after the last intact journal record
 	for page := range uint64(len(all) / pageBytes) {
 		sealed := all[page*pageBytes:][:pageBytes]
 		plain, err := box.Open(numberKey(page), sealed)
@@ -358,7 +380,8 @@ func (db *DB) readJournal(path string, root []byte) (found journalContents, err 
 	return found, nil
 }
 
-// replay reapplies deltas in memory only, so that a store can be opened even on a full disk.
+// replay applies the given journal records to the in-memory state. It writes nothing to disk, so a
+// store can be opened even if the disk is full.
 func (db *DB) replay(deltas []*delta) error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {

@@ -19,19 +19,23 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// keyFile manages the file next to the store that holds the wrapping key, encrypted with the node's
-// data key. Every change writes a new file and then overwrites the old file in place, so that no
-// copy of a removed key remains. (Some disks remap writes, and may keep the old blocks for a
-// while.) Callers must hold the edit lock.
+// keyFile manages the file that holds the wrapping key, which encrypts the table's index. The file
+// is next to the store, and is encrypted with the node's data key. Every change writes a new file
+// and then overwrites the old file in place, so that no copy of a removed key remains. (Some disks
+// remap writes, and may keep the old blocks for a while.) Callers must hold the edit lock.
 //
 // The file also holds a spare wrapping key, so that rows can be removed even when the key file
-// cannot be written. Unrecognised keys are kept until rows are next destroyed, because their store
-// may just have been moved away temporarily.
+// cannot be written. The file may also contain keys of another store, which may just have been
+// moved away temporarily. Such keys are kept until rows are next destroyed.
 type keyFile struct {
-	path        string
-	box         *seal.Box
-	keys        map[string][]byte // by key name; in layout 2, by import id
-	texts       bool              // true if the file's version is keysOfTexts
+	path string
+	box  *seal.Box
+	// keys holds the encryption keys, indexed by the string form of keyName. In the previous file
+	// format (layout 2), each import had its own key, indexed by import id.
+	keys map[string][]byte
+	// texts is true if the file's version is keysOfTexts, which marks a table that stores original
+	// texts.
+	texts       bool
 	beforeWrite func() error
 }
 
@@ -44,16 +48,17 @@ type keyName struct {
 func (n keyName) String() string { return fmt.Sprintf("%s.%d", n.store, n.generation) }
 func (n keyName) next() keyName  { return keyName{n.store, n.generation + 1} }
 
-// Versions of the key file. Versions of choir that support only layout 2 read this file first, and
-// reject the store if its version is unknown.
+// Versions of the key file. Older versions of choir, which support only file format 2, read the key
+// file first. They reject the store if they do not recognise the key file's version.
 const (
 	keysOfLayout2 = 1
 	keysOfLayout3 = 3
-	keysOfTexts   = 4 // layout 3, for a table that stores original texts
+	keysOfTexts   = 4 // file format 3, for a table that stores original texts
 )
 
-// openKeyFile reads the key file. If the error matches fs.ErrNotExist or ErrDamaged, it also
-// returns an empty, usable keyFile.
+// openKeyFile reads the key file. If the file is missing or damaged, the error matches
+// fs.ErrNotExist or ErrDamaged. In those two cases, openKeyFile also returns a usable keyFile that
+// has no keys.
 func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	k := &keyFile{path: path, box: box.Sub("import keys"), keys: map[string][]byte{},
 		beforeWrite: func() error { return nil }}
@@ -115,7 +120,8 @@ func (k *keyFile) decode(plain []byte) error {
 // keyBytes is the length of an encryption key in bytes.
 const keyBytes = 32
 
-// open returns the box for the named key, or nil if there is no such key.
+// open returns a seal.Box that encrypts and decrypts with the named key. It returns nil if there is
+// no such key.
 func (k *keyFile) open(name string) (*seal.Box, error) {
 	if key, ok := k.keys[name]; ok {
 		return k.box.Under(key)
@@ -123,7 +129,8 @@ func (k *keyFile) open(name string) (*seal.Box, error) {
 	return nil, nil
 }
 
-// hasLater reports whether the file has a later generation of the given wrapping key.
+// hasLater reports whether the file holds a wrapping key that is newer than the given key and
+// belongs to the same store.
 func (k *keyFile) hasLater(than keyName) bool {
 	for name := range k.keys {
 		store, generation, _ := strings.Cut(name, ".")
@@ -135,16 +142,18 @@ func (k *keyFile) hasLater(than keyName) bool {
 	return false
 }
 
-// add creates the named wrapping key, and a spare key for the next generation.
+// add creates the named wrapping key and writes it to the key file. It also creates a spare key,
+// which renew uses if rows must be destroyed while the disk is full.
 func (k *keyFile) add(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()], keys[name.next().String()] = k.box.NewKey(), k.box.NewKey()
 	return k.write(keys)
 }
 
-// renew creates the new wrapping key for a commit that destroys rows. If the disk is full, it uses
-// the spare key instead. That is only a last resort: older copies of the key file contain the spare
-// key, and an interrupted commit may have encrypted pages with it.
+// renew creates the new wrapping key for a commit that destroys rows. If the disk is too full to
+// write the key file, renew uses the spare key that is already in the file. The spare key is only a
+// last resort, because older copies of the key file contain it, and an interrupted commit may have
+// encrypted pages with it.
 func (k *keyFile) renew(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()] = k.box.NewKey()
@@ -152,14 +161,17 @@ func (k *keyFile) renew(name keyName) error {
 	switch asBefore := errors.Is(err, errKeysUnchanged); {
 	case asBefore && diskspace.IsFull(err) && k.keys[name.String()] != nil:
 		return nil
-	case err != nil && !asBefore: // the spare key may be gone from the file, so do not use it
+	// write failed, but may already have replaced the key file. The spare key may no longer be on
+	// disk, so it must not be used.
+	case err != nil && !asBefore:
 		delete(k.keys, name.String())
 	}
 	return err
 }
 
-// finish completes the destruction of rows if the previous wrapping key still exists. It destroys
-// all keys except the current one, and creates a new spare key.
+// finish completes the cryptographic erasure of removed rows. It destroys all keys except the
+// current wrapping key, and creates a new spare key. It does nothing if the previous wrapping key
+// has already been destroyed.
 func (k *keyFile) finish(current keyName) error {
 	if k.keys[keyName{current.store, current.generation - 1}.String()] == nil {
 		return nil
@@ -177,11 +189,13 @@ func (k *keyFile) markTexts() error {
 	return err
 }
 
-// newPath returns the temporary path of the next key file. Open shreds a file left there by a
-// crash, because it holds keys that would otherwise survive their destruction.
+// newPath returns the temporary path at which a new key file is written. If a crash leaves a file
+// at this path, Open overwrites and deletes it. Otherwise the file would keep copies of keys that
+// are later destroyed.
 func (k *keyFile) newPath() string { return k.path + ".new" }
 
-// errKeysUnchanged matches errors from write after which the old key file is still in place.
+// errKeysUnchanged marks an error from keyFile.write that occurred before the file was replaced.
+// The old key file is then still in place.
 var errKeysUnchanged = errors.New("the key file was not written")
 
 // write replaces the key file with a new file that holds the given keys, and then overwrites the

@@ -47,13 +47,13 @@ var (
 	oldBuckets = [][]byte{oldImports, oldRows, oldAnswers, oldErased}
 )
 
-// oldImport is an import stored in layout 2.
+// oldImport is an import stored in the previous file format (layout 2).
 type oldImport struct {
 	ImportRecord
 	box *seal.Box
 }
 
-// migration migrates a DB from layout 2 to the current layout.
+// migration converts a DB from the previous file format (layout 2) to the current one.
 type migration struct{ *DB }
 
 func oldRecordPlace(id string) []byte { return []byte("import|" + id) }
@@ -62,9 +62,9 @@ func oldRowPlace(id string, n int) []byte {
 	return binary.BigEndian.AppendUint64([]byte("row|"+id+"|"), uint64(n))
 }
 
-// checkOld validates a layout 2 store before anything is written. It rejects any store that the
-// older versions of choir would also reject. The missing argument is the error from openKeyFile if
-// the key file does not exist, and nil otherwise.
+// checkOld validates a store in the previous file format (layout 2) before the migration writes
+// anything. It rejects any store that the older versions of choir would also reject. The missing
+// argument is the error from openKeyFile if the key file does not exist, and nil otherwise.
 func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	if err := checkBuckets(btx, oldBuckets); err != nil {
 		return err
@@ -86,7 +86,8 @@ func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	return err
 }
 
-// oldImportsIn returns the imports stored in layout 2, oldest first.
+// oldImportsIn returns the imports that are stored in the previous file format (layout 2), oldest
+// first.
 func (db migration) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error) {
 	var index []byte
 	if sealed := btx.Bucket(bucketMeta).Get(oldIndex); sealed != nil {
@@ -159,7 +160,9 @@ func migrationError(err error) error {
 // migrationReports is the interval between progress messages during a migration.
 const migrationReports = 5 * time.Second
 
-// run performs steps 3 and 4 of the migration (see oldLayout), if they are still pending.
+// run moves the rows of the previous file format into blocks, and then removes the old buckets and
+// keys. These are steps 3 and 4 in the comment on oldLayout. It does nothing if no migration is
+// pending.
 func (db migration) run() error {
 	var imports []*oldImport
 	pending := false
@@ -203,7 +206,8 @@ func (db migration) run() error {
 	return nil
 }
 
-// movedRows returns the number of an import's rows that have already been moved into blocks.
+// movedRows returns the number of an import's rows that have already been migrated to the current
+// file format.
 func (db migration) movedRows(h *oldImport) int {
 	if r := db.state.Load().Import(h.ID); r != nil {
 		return r.Rows
@@ -211,23 +215,24 @@ func (db migration) movedRows(h *oldImport) int {
 	return 0
 }
 
-// importMigration moves the rows of one import into blocks.
+// importMigration migrates the rows of one import from the previous file format into blocks.
 type importMigration struct {
 	*oldImport
 	db   *DB
 	done int // number of rows moved so far
 
-	keys      []FeedbackKey // feedback keys of a range of rows
-	keysStart int           // number of rows before that range
+	// keys caches the feedback keys of consecutive rows, starting at row keysStart+1.
+	keys      []FeedbackKey
+	keysStart int // number of rows before the first row covered by keys
 }
 
-// moveBytes is the approximate size of the rows that one bbolt transaction moves. It bounds the
-// free disk space that a migration needs.
+// moveBytes is the approximate size of the rows that a migration converts in one bbolt transaction.
+// It bounds the free disk space that the migration needs.
 const moveBytes = 1 << 20
 
-// step moves the next batch of rows in one bbolt transaction. The rows keep their order, split and
-// import id. Their arrival time is set to the import's time, which for feedback is the time of the
-// newest row.
+// step migrates the next batch of rows in one bbolt transaction. The rows keep their order, split
+// and import id. Each row gets the time of its import as its arrival time. For the feedback import,
+// that is the time of the newest row.
 func (m *importMigration) step() error {
 	tx, err := m.db.Edit(context.Background())
 	if err != nil {
@@ -265,7 +270,8 @@ func (m *importMigration) step() error {
 	return nil
 }
 
-// read returns the encrypted rows from m.done+1 to last, and loads their feedback keys.
+// read returns the next encrypted rows to migrate, from row m.done+1 up to and including row last.
+// For the feedback import, it also loads the rows' feedback keys into m.keys.
 func (m *importMigration) read(last int) (sealed [][]byte, err error) {
 	err = m.db.view(func(btx *bbolt.Tx) error {
 		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))
@@ -295,8 +301,9 @@ func (m *importMigration) read(last int) (sealed [][]byte, err error) {
 	return sealed, err
 }
 
-// add decrypts row n and appends it. A damaged row is stored as a damaged block, so that it is
-// still reported to the node owner.
+// add decrypts row n of the import that is being migrated, and appends it in the current file
+// format. A damaged row is stored as a damaged block, so that the damage is still reported to the
+// node owner.
 func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 	meta := Meta{Part: m.PartOf(n)}
 	plain, err := m.box.OpenInPlace(oldRowPlace(m.ID, n), sealed)
@@ -309,7 +316,8 @@ func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 	}
 	if m.Feedback {
 		if meta.feedbackKey = m.keys[n-1-m.keysStart]; meta.feedbackKey == (FeedbackKey{}) {
-			// The feedback key was lost; use a random key that matches no prediction.
+			// The old file no longer records which prediction this feedback row belongs to. Give
+			// the row a random key, which matches no prediction.
 			meta.feedbackKey = FeedbackKey(m.db.box.NewKey())
 		}
 	}
@@ -317,7 +325,8 @@ func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 	return err
 }
 
-// dropOld removes the remaining buckets of layout 2 and destroys their encryption keys.
+// dropOld finishes a migration. It removes the remaining buckets of the previous file format, and
+// destroys their encryption keys.
 func (db migration) dropOld() error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {
@@ -332,7 +341,9 @@ func (db migration) dropOld() error {
 		}
 		return err
 	}
-	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) { // DB.prepare retries destroying the keys
+	// ErrKeyRemains means that the commit succeeded but the old keys still exist. It is ignored
+	// here, because DB.prepare tries again to destroy the keys.
+	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) {
 		return err
 	}
 	return nil

@@ -26,10 +26,12 @@ import (
 
 // Config configures a DB. Only Key is required.
 type Config struct {
-	Key     *seal.Box
-	Log     *slog.Logger
-	Now     func() time.Time // clock for the arrival times of rows; default time.Now
-	Changes chan struct{}    // returned by DB.Changes; capacity 1; tables may share it
+	Key *seal.Box
+	Log *slog.Logger
+	Now func() time.Time // clock for the arrival times of rows; default time.Now
+	// Changes is the channel that DB.Changes returns. Its capacity must be 1. Several tables may
+	// share one channel.
+	Changes chan struct{}
 	// BeforeWrite is a test hook that is called before each durable write. If it returns an error,
 	// the write fails.
 	BeforeWrite func() error
@@ -107,7 +109,8 @@ func (db *DB) verify() error {
 		return errors.New("not a regular file")
 	case info.Size() == 0:
 		return damagef("its size is 0 bytes")
-	case info.Size() > math.MaxInt: // bbolt stores the size in an int
+	// bbolt stores the file size in an int, so it cannot open a larger file.
+	case info.Size() > math.MaxInt:
 		return fmt.Errorf("%w: the file size is %d MiB", ErrTooLarge, info.Size()>>20)
 	}
 	file, err := db.openFile(true)
@@ -118,7 +121,8 @@ func (db *DB) verify() error {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	err = checkPages(db.path)
-	lockdir.Release(file) // bbolt closes a read-only file without unlocking it
+	// Unlock the file explicitly, because bbolt closes a read-only file without unlocking it.
+	lockdir.Release(file)
 	return errors.Join(err, db.bolt.Load().Close())
 }
 
@@ -158,8 +162,9 @@ func isAt(f *os.File, path string) bool {
 	return err == nil && os.SameFile(opened, found)
 }
 
-// prepare initialises a new store or loads an existing one, and completes interrupted operations. A
-// store in the current layout opens even if the disk is too full to complete them.
+// prepare initialises a new store or loads an existing one. It then completes any interrupted
+// operations, such as a migration or the destruction of a key. A full disk prevents the store from
+// opening only if the store still has to be created or migrated.
 func (db *DB) prepare(fresh bool) error {
 	var missing error
 	db.keys, missing = openKeyFile(filepath.Join(filepath.Dir(db.path), KeysFileName), db.box)
@@ -172,7 +177,8 @@ func (db *DB) prepare(fresh bool) error {
 	if err != nil && !diskspace.IsFull(err) {
 		return err
 	}
-	// A missing key file can mean that the creation of the store was interrupted.
+	// A missing key file can mean that the creation of the store was interrupted, so the store is
+	// then allowed to have no buckets yet.
 	if err := db.upgradeLayout(fresh || missing != nil, missing); err != nil {
 		return err
 	}
@@ -180,7 +186,9 @@ func (db *DB) prepare(fresh bool) error {
 		return err
 	}
 	if err := db.replayJournal(); err != nil {
-		db.state.Store(nil) // prevents Close from removing the journal
+		// Clear the state so that Close does not remove the journal, whose changes have not been
+		// applied.
+		db.state.Store(nil)
 		return err
 	}
 	if err := (migration{db}).run(); err != nil {
@@ -196,9 +204,10 @@ func (db *DB) prepare(fresh bool) error {
 	return nil
 }
 
-// upgradeLayout creates the buckets of the current layout in a new store or a layout 2 store. It
-// rejects a store that has missing buckets or an unsupported layout. The missing argument is the
-// error from openKeyFile if the key file does not exist, and nil otherwise.
+// upgradeLayout creates the buckets of the current file format, if the store is new or has the
+// previous format (layout 2). It returns an error if buckets are missing or the format is not
+// supported. The missing argument is the error from openKeyFile if the key file does not exist, and
+// nil otherwise.
 func (db *DB) upgradeLayout(fresh bool, missing error) error {
 	found := ""
 	err := db.view(func(btx *bbolt.Tx) error {
@@ -226,23 +235,29 @@ func (db *DB) upgradeLayout(fresh bool, missing error) error {
 		return err
 	}
 	key := keyName{hex.EncodeToString(db.box.NewKey()[:8]), 1}
-	if found == oldLayout { // write the key file first, to lock out older versions of choir
+	// When migrating, write the key file before the buckets. Its new version number stops older
+	// versions of choir from opening the store.
+	if found == oldLayout {
 		if err := db.keys.add(key); err != nil {
 			return migrationError(err)
 		}
 		return migrationError(db.makeBuckets(key))
 	}
-	return db.makeBuckets(key) // the key file comes later: a key file without buckets counts as damage
+	// For a new store, create the buckets first; loadState writes the key file afterwards. In the
+	// opposite order, a crash could leave a key file without buckets, which Open would report as
+	// damage.
+	return db.makeBuckets(key)
 }
 
-// isLayout reports whether text is a well-formed layout version.
+// isLayout reports whether text has the form of a file format version, such as "3" or "3+journal".
 func isLayout(text string) bool {
 	number, _, _ := strings.Cut(text, "+")
 	_, err := strconv.Atoi(number)
 	return err == nil
 }
 
-// isFlippedLayout reports whether text differs from layout or journalLayout by exactly one bit.
+// isFlippedLayout reports whether text looks like a damaged copy of the current format version.
+// That is the case if it differs from layout or journalLayout in exactly one bit.
 func isFlippedLayout(text string) bool {
 	b := []byte(text)
 	return flipBack(b, func() bool { return string(b) == layout || string(b) == journalLayout })

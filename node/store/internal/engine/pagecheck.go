@@ -19,7 +19,8 @@ func checkPages(path string) error {
 	return checkPagesBy(path, func(f io.ReaderAt) io.ReaderAt { return f })
 }
 
-// checkPagesBy is like checkPages, but first wraps the file's reader with the through callback.
+// checkPagesBy is like checkPages, but lets the caller wrap the file's reader, for example to limit
+// the read rate. The callback (through) returns the wrapped reader.
 func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -53,7 +54,7 @@ func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 
 // Constants of the bbolt file format, version 2. Numbers are stored in native byte order.
 const (
-	pageHeader  = 16 // bytes: id 8, flags 2, count 2, overflow 4
+	pageHeader  = 16 // size in bytes: 8 (id) + 2 (flags) + 2 (count) + 4 (overflow)
 	pageElement = 16
 	flagBranch  = 0x01
 	flagLeaf    = 0x02
@@ -65,17 +66,18 @@ const (
 type pageChecker struct {
 	f    io.ReaderAt
 	size uint64 // page size in bytes
-	seen []bool // indexed by page id
-	// metaDamage is damage that was found when reading the newest meta page. A flipped bit in that
-	// page must be reported, because bbolt would fall back to the older meta page and silently lose
-	// the last transaction.
+	seen []bool // whether each page has been visited, indexed by page id
+	// metaDamage describes any damage that was found in the newer of bbolt's two meta pages. Even
+	// one flipped bit in that page must be reported. Otherwise bbolt would fall back to the older
+	// meta page and silently lose the last transaction.
 	metaDamage error
-	// tolerance is the number of bit errors allowed in the page id of a header.
+	// tolerance is the number of flipped bits that are allowed in the page id stored in a page's
+	// header.
 	tolerance int
 }
 
-// newestMeta reads both of bbolt's meta pages and selects the newer one. It returns a checker, and
-// the ids of the root page and the free list page.
+// newestMeta reads both of bbolt's meta pages and selects the newer one. It returns a pageChecker
+// for the file, the id of the root page, and the id of the page that lists the free pages.
 func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64, err error) {
 	var newest uint64
 	for _, size := range []uint64{1 << 12, 1 << 13, 1 << 14, 1 << 15, 1 << 16} {
@@ -116,7 +118,8 @@ func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64
 	return c, root, free, nil
 }
 
-// page reads a page and its overflow pages. It returns an error if any of them was already visited.
+// page reads a page together with its overflow pages, and marks them as visited. It returns an
+// error if any of these pages has been visited before.
 func (c *pageChecker) page(id uint64) ([]byte, error) {
 	high := uint64(len(c.seen))
 	if id >= high {
@@ -155,8 +158,9 @@ func (c *pageChecker) bucket(root uint64) error {
 	return c.tree(root, nil, &last)
 }
 
-// tree checks a page and its descendants. Every key must be at least the given lower bound (low),
-// and greater than *last. The value *last is the largest key seen so far, or nil at the start.
+// tree checks a B+tree page and its descendants. Every key must be at least the given lower bound
+// (low). Keys must also be in increasing order: *last holds the largest key seen so far, and is nil
+// at the start.
 func (c *pageChecker) tree(id uint64, low []byte, last *[]byte) error {
 	p, err := c.page(id)
 	if err != nil {
@@ -187,7 +191,8 @@ func (c *pageChecker) tree(id uint64, low []byte, last *[]byte) error {
 	return nil
 }
 
-// leaf checks a leaf page, which may be that of an inline bucket stored as a value in its parent.
+// leaf checks the elements of the leaf page p. The page is either a page of the file, or part of a
+// small (inline) bucket that bbolt stores inside a value of the parent bucket.
 func (c *pageChecker) leaf(p, low []byte, last *[]byte) error {
 	for i := range count(p) {
 		key, err := keyOf(p, i, 4)
@@ -215,7 +220,8 @@ func (c *pageChecker) leaf(p, low []byte, last *[]byte) error {
 	return nil
 }
 
-// nested checks the nested bucket that value describes.
+// nested checks a bucket that is nested in another bucket. The argument is the value under which
+// the parent stores the nested bucket.
 func (c *pageChecker) nested(value []byte) error {
 	if len(value) < 16 {
 		return damagef("a bucket is truncated")
@@ -231,8 +237,9 @@ func (c *pageChecker) nested(value []byte) error {
 	return c.leaf(p, nil, &last)
 }
 
-// keyOf returns the key of element i of page p. An element stores its key's position and length,
-// and the offset argument is where these two fields start within the element.
+// keyOf returns the key of element i of page p. Each element has a header that stores the key's
+// position and length. The offset argument locates these two fields in the header: it is 0 for a
+// branch page and 4 for a leaf page.
 func keyOf(p []byte, i, offset int) ([]byte, error) {
 	e := pageHeader + pageElement*i
 	if e+pageElement > len(p) {
@@ -265,7 +272,9 @@ func (c *pageChecker) freelist(id uint64) error {
 		return err
 	}
 	ids, n := p[pageHeader:], uint64(count(p))
-	if n == 0xFFFF { // the count overflowed, and is stored in the first element
+	// If there are too many free pages for the header's 16-bit count, bbolt stores 0xFFFF there and
+	// puts the real count in the first element.
+	if n == 0xFFFF {
 		n, ids = binary.NativeEndian.Uint64(ids), ids[8:]
 	}
 	if flags(p) != flagFree || n > uint64(len(ids)/8) {

@@ -25,24 +25,29 @@ type damagedFile struct {
 	box   *seal.Box
 	wraps map[string]*seal.Box // the wrapping keys, by key name
 
-	blobs map[uint64][]span // candidate locations by blob id, most likely first
+	// blobs lists the places in the file where each blob's data may be, keyed by blob id. The most
+	// likely place comes first.
+	blobs map[uint64][]span
 }
 
 // span is a range of bytes in a file, given by its offset (at) and its length (n).
 type span struct{ at, n int64 }
 
-// maxSpan limits how many bytes the scan reads for a corrupt length field. No blob is larger than
-// this.
+// maxSpan is the maximum number of bytes that the scan of a damaged file reads at once. It guards
+// against corrupt length fields. No blob is larger than this.
 const maxSpan = 64 << 20
 
 // scanResult holds the records found by scanning the pages of a damaged file.
 type scanResult struct {
-	root    root
-	sealed  []byte // encrypted root; nil if no root was found
-	schema  []byte
-	layout  string
-	old     bool                         // true if buckets of layout 2 were found
-	entries map[string]map[string][]byte // by wrapping key name, then by slot
+	root   root
+	sealed []byte // the root record as stored (encrypted); nil if none was found
+	schema []byte
+	layout string
+	// old is true if the file has buckets of the previous file format (layout 2).
+	old bool
+	// entries holds the decrypted directory entries. The outer key is the name of the wrapping key
+	// that decrypted the entry, and the inner key is the entry's bbolt key.
+	entries map[string]map[string][]byte
 }
 
 func openDamagedFile(path string, box *seal.Box, keys *keyFile) (_ *damagedFile, err error) {
@@ -74,9 +79,9 @@ func (w *damagedFile) read(s span) []byte {
 	return b
 }
 
-// livePages returns up to two estimates of which pages are in use: the pages reachable from the
-// root, and the pages that are not in the free list. The distinction matters because free pages
-// hold outdated data.
+// livePages estimates which pages of the damaged file are in use, so that the scan can skip free
+// pages, which hold outdated data. It returns up to two estimates: the pages that are reachable
+// from the root, and the pages that are not in the free list.
 func (w *damagedFile) livePages() (candidates [][]bool) {
 	c, root, free, err := newestMeta(w.f, uint64(w.size))
 	if err != nil {
@@ -96,8 +101,9 @@ func (w *damagedFile) livePages() (candidates [][]bool) {
 	return candidates
 }
 
-// salvage returns the most complete scan of the file, and the state built from it. The last result
-// (whole) is true if the recovered directory matches the checksum in the root record.
+// salvage scans the damaged file in several ways, and returns the most complete result and the
+// State built from that result. The last return value (whole) is true if the recovered directory
+// matches the checksum in the root record.
 func (w *damagedFile) salvage() (best *scanResult, st *State, whole bool) {
 	var first *scanResult
 	for _, live := range w.livePages() {
@@ -110,7 +116,9 @@ func (w *damagedFile) salvage() (best *scanResult, st *State, whole bool) {
 		}
 	}
 	best = w.scan(nil)
-	if first != nil { // use free pages only to replace a lost root or schema
+	// Free pages hold outdated data, so prefer the scan of the pages in use (first). Use the scan
+	// of all pages only to replace a missing root record or schema.
+	if first != nil {
 		if first.sealed == nil {
 			first.root, first.sealed, first.layout = best.root, best.sealed, journalLayout
 		}
@@ -130,16 +138,21 @@ func (r *scanResult) count() (n int) {
 	return n
 }
 
-// state builds a State from the entries that were found. It returns nil if no root was found.
+// state builds a State from the directory entries that the scan found. It returns nil if the scan
+// found no root record.
 func (r *scanResult) state() *State {
 	if r.sealed == nil {
 		return nil
 	}
 	st, entries := &State{root: r.root}, r.entries[r.root.key.String()]
 	for _, slot := range slices.Sorted(maps.Keys(entries)) {
-		_ = st.load(slot, entries[slot]) // authenticated, so it is well-formed
+		// The entry passed authenticated decryption, so it is well-formed and the error can be
+		// ignored.
+		_ = st.load(slot, entries[slot])
 	}
-	slices.Reverse(st.values) // if two values have the same name, keep the later one
+	// A damaged file may contain several versions of a value. Reverse the list so that the sorting
+	// and deduplication below keep the latest version.
+	slices.Reverse(st.values)
 	slices.SortStableFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 	st.values = slices.CompactFunc(st.values, func(a, b *value) bool { return a.name == b.name })
 	st.sort()
@@ -153,15 +166,18 @@ func (r *scanResult) state() *State {
 type pageScanner struct {
 	*damagedFile
 	scanResult
-	// fixesBits enables the correction of single-bit errors. It is off when free pages are scanned,
-	// because they hold too much outdated data.
+	// fixesBits is true if the scan tries to correct single-bit errors. It is false when the scan
+	// includes free pages, because those pages hold too much outdated data.
 	fixesBits bool
 
-	newRoot    bool // true if the current leaf holds the newest root so far
+	// newRoot is true if the leaf page that is being scanned holds the newest root record found so
+	// far.
+	newRoot    bool
 	leafSchema []byte
 }
 
-// scan scans the pages that are marked in the live argument, or all pages if that argument is nil.
+// scan collects the records in the leaf pages of the damaged file. It reads page i only if live[i]
+// is true. If live is nil, it reads all pages.
 func (w *damagedFile) scan(live []bool) *scanResult {
 	s := &pageScanner{damagedFile: w, fixesBits: live != nil}
 	s.entries = map[string]map[string][]byte{}
@@ -179,17 +195,18 @@ func (w *damagedFile) scan(live []bool) *scanResult {
 	return &s.scanResult
 }
 
-// isLeaf reports whether the header of the leaf page with the given id starts at the given file
-// offset. It tolerates one flipped bit.
+// isLeaf reports whether the bytes at the given file offset are the header of a leaf page with the
+// given id. It tolerates one flipped bit in the header.
 func (w *damagedFile) isLeaf(at int64, id uint64) bool {
 	p := w.read(span{at, pageHeader})
 	return p != nil && (count(p) > 0 || flags(p) == flagLeaf) &&
 		bits.OnesCount64(binary.NativeEndian.Uint64(p)^id)+bits.OnesCount16(flags(p)^flagLeaf) <= 1
 }
 
-// leaf reads the elements of the leaf page at the given file offset. The element count in the
-// header may be damaged. The keys and values follow the last element, so the offset of the first
-// key gives a second estimate of that count.
+// leaf collects the records in the leaf page at the given file offset. The element count in the
+// page's header may be damaged, so leaf also derives a second estimate of the count. bbolt stores
+// the keys and values directly after the list of elements, so the offset of the first key shows how
+// long that list is.
 func (s *pageScanner) leaf(at int64) {
 	head := s.read(span{at, pageHeader + pageElement})
 	if head == nil {
@@ -199,7 +216,9 @@ func (s *pageScanner) leaf(at int64) {
 	if bits.OnesCount(uint(n^byFirst)) == 1 {
 		n = min(max(n, byFirst), int(s.page)/pageElement)
 	}
-	next := at + pageHeader + int64(count(head))*pageElement // expected offset of the next key
+	// bbolt stores the keys and values one after another, following the list of elements. next is
+	// the file offset at which the next key should start.
+	next := at + pageHeader + int64(count(head))*pageElement
 	for i := range int64(n) {
 		from := at + pageHeader + i*pageElement
 		e := s.read(span{from, pageElement})
@@ -211,12 +230,15 @@ func (s *pageScanner) leaf(at int64) {
 			switch {
 			case key.n == 0 || key.n > int64(len(FeedbackKey{})):
 				return false
-			case key.at != next && s.fixesBits && !flipped: // the element may point to outdated data
+			// The key is not at the expected offset, so the element may be corrupt and point to
+			// outdated data.
+			case key.at != next && s.fixesBits && !flipped:
 				return false
 			case binary.NativeEndian.Uint32(e) == 1:
 				return s.takeBucket(s.read(key), value, flipped)
-			// This is a blob's leaf. Its key is a single zero byte, so in a leaf with several
-			// elements any stray zero would match.
+			// This page holds a blob, whose bbolt key is a single zero byte. Such a page has
+			// exactly one element. Without the check of n, a corrupt element that points to any
+			// zero byte would be accepted.
 			case n == 1 && bytes.Equal(s.read(key), blobKey):
 				return true
 			}
@@ -238,14 +260,17 @@ func spansOf(at int64, element []byte) (key, value span) {
 	return key, span{key.at + key.n, number(12)}
 }
 
-// bucketHeader is the size of a bbolt bucket header. In an inline bucket, the leaf page follows the
-// header.
+// bucketHeader is the size of a bbolt bucket header in bytes. bbolt stores a small bucket inline,
+// with the bucket's leaf page directly after this header.
 const bucketHeader = 16
 
-// takeBucket records an element that describes a bucket, and reports whether the element is a valid
-// bucket. A corrupt element may point to another bucket's leaf. To rule that out, an inline leaf
-// must fill the element's value exactly. If the flipped argument is true, that check is skipped to
-// allow for a bit error.
+// takeBucket processes a leaf element that describes a nested bucket, and reports whether the
+// element is valid. It records the location of a blob's bucket, and scans the contents of an inline
+// bucket.
+//
+// A corrupt element may point to the leaf page of a different bucket. To rule that out, the leaf
+// page of an inline bucket must end exactly where the element's value ends. If the flipped argument
+// is true, that check is skipped to allow for a bit error.
 func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	leaf := value.at + bucketHeader
 	inline := value.n >= bucketHeader+pageHeader && s.isLeaf(leaf, 0) &&
@@ -253,8 +278,9 @@ func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	if value.n != bucketHeader && !inline {
 		return false
 	}
-	// A root page id of 0 means that the bucket is inline after all. A flipped bit has then reduced
-	// the value's length to the size of the header.
+	// The value has the length of a bare bucket header, which suggests that the bucket has its own
+	// pages. However, a root page id of 0 means that the bucket is inline. In that case a flipped
+	// bit has shortened the value's length, so reject the element.
 	if !inline && !flipped && s.isLeaf(leaf, 0) &&
 		bytes.Equal(s.read(span{value.at, 8}), make([]byte, 8)) {
 		return false
@@ -288,20 +314,23 @@ func (w *damagedFile) endOfLeaf(at int64) int64 {
 	return value.at + value.n
 }
 
-// take records an element that is not a bucket, and reports whether it is a valid record of a
-// store. If the flipped argument is true, it tries to correct a single-bit error in the key or
+// take processes a leaf element that holds a plain value rather than a bucket. It reports whether
+// the element is one of the store's records, such as the root record, the schema or a directory
+// entry. If the flipped argument is true, it tries to correct a single-bit error in the key or
 // value.
 func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 	switch {
 	case len(key) == len(FeedbackKey{}):
-		return value.n == 8 // a feedback index entry, which can be rebuilt from the rows
+		// This is an entry of the feedback index. It is not recorded, because the index can be
+		// rebuilt from the rows.
+		return value.n == 8
 	case len(key) == len(metaLayout) && value.n < seal.Overhead:
 		text := string(s.read(value))
 		if bytes.Equal(key, metaLayout) || flipped {
 			s.layout = cmp.Or(s.layout, text)
-			// A damaged header can make a free page with an outdated layout value appear to be in
-			// use. If two pages disagree, assume that there is a journal, so that a missing journal
-			// is reported.
+			// The scan may find two different format versions, because a damaged header can make an
+			// outdated free page appear to be in use. If either version indicates a journal, use
+			// that version, so that a missing journal file is reported.
 			if s.fixesBits && s.layout == layout && text == journalLayout {
 				s.layout = text
 			}
@@ -335,7 +364,9 @@ func (s *pageScanner) takeRoot(sealed []byte, flipped bool) bool {
 		if err != nil {
 			return false
 		}
-		r, _ := decodeRoot(plain) // authenticated, so it is well-formed
+		// The record passed authenticated decryption, so it is well-formed and the error can be
+		// ignored.
+		r, _ := decodeRoot(plain)
 		if s.sealed == nil || cmp.Or(cmp.Compare(r.key.generation, s.root.key.generation),
 			cmp.Compare(r.lastBlob, s.root.lastBlob)) > 0 {
 			s.root, s.sealed, s.newRoot = r, sealed, true
@@ -363,8 +394,8 @@ func (s *pageScanner) takeEntry(key, sealed []byte, flipped bool) bool {
 	return false
 }
 
-// isLaterBlock compares two decrypted directory entries for the same slot. It reports whether they
-// describe a block, and the first (plain) is a newer version than the second.
+// isLaterBlock compares two decrypted versions of the same directory entry. It reports whether the
+// first (plain) is newer than the second. It always returns false if the entry is not a block.
 func isLaterBlock(slot string, plain, than []byte) bool {
 	if slot[0] != slotBlock {
 		return false
@@ -374,7 +405,8 @@ func isLaterBlock(slot string, plain, than []byte) bool {
 	return a.body.id > b.body.id
 }
 
-// noteBlob records a candidate location of a blob's data, given the location of its bucket.
+// noteBlob records where in the file the data of a blob may be. It derives that location from the
+// location of the blob's bbolt bucket.
 func (s *pageScanner) noteBlob(id uint64, bucket span) {
 	leaf := bucket.at + bucketHeader
 	if header := s.read(span{bucket.at, 8}); bucket.n == bucketHeader && header != nil {
@@ -389,8 +421,9 @@ func (s *pageScanner) noteBlob(id uint64, bucket span) {
 	}
 }
 
-// blob returns the ciphertext of b. If no candidate location passes authentication, it returns the
-// bytes at the most likely location, or nil if there is none.
+// blob returns the ciphertext of b from the damaged file. It tries each location that the scan
+// found for b until decryption succeeds. If none can be decrypted, it returns the bytes at the most
+// likely location, or nil if there is no such location.
 func (w *damagedFile) blob(b blob) (likeliest []byte) {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
@@ -408,8 +441,9 @@ func (w *damagedFile) blob(b blob) (likeliest []byte) {
 	return likeliest
 }
 
-// findBlob searches the given unclaimed locations (see damagedFile.orphans) for the data of a blob
-// whose bucket was lost. It returns the ciphertext, or nil if there is no match.
+// findBlob searches for the data of a blob whose bbolt bucket was lost. It tries to decrypt each of
+// the given locations, which come from damagedFile.orphans. It returns the ciphertext, or nil if no
+// location matches.
 func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
@@ -424,8 +458,9 @@ func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 	return nil
 }
 
-// orphans finds the pages that look like a blob's bucket, and returns the locations of their
-// values. It omits the locations of the blobs whose ids are in the taken argument.
+// orphans returns the locations of data that appears to be a blob but has not been identified. It
+// examines every page that has the structure of a blob's bucket. The taken argument holds the ids
+// of the blobs that have already been recovered, whose locations are omitted.
 func (w *damagedFile) orphans(taken map[uint64]bool) (found []span) {
 	known := map[span]bool{}
 	for id := range taken {

@@ -22,9 +22,9 @@ func Parts() []Part { return []Part{Train, Validation, Held} }
 
 // Shares holds the percentage of an import's rows that goes to each split.
 type Shares struct {
-	Train      int `json:"train"`      // 0 to 100; the three fields must add up to 100
-	Validation int `json:"validation"` // 0 to 100
-	Held       int `json:"held"`       // 0 to 100
+	Train      int `json:"train"`      // percentage from 0 to 100; the three fields must add up to 100
+	Validation int `json:"validation"` // percentage from 0 to 100
+	Held       int `json:"held"`       // percentage from 0 to 100
 }
 
 // DefaultShares returns the default split percentages of a node: 80% training and 20% validation.
@@ -89,7 +89,8 @@ func CheckPart(p Part) error {
 // percentages s, on n and on the file's digest, not on the row's values. A file is therefore always
 // split in the same way.
 func PartOfRow(s Shares, digest string, n int) Part {
-	// stack-allocated, because this runs for every row
+	// This function runs for every row, so the buffer has a fixed capacity that lets it stay on the
+	// stack.
 	text := append(make([]byte, 0, 128), "choir/split/v1|"...)
 	text = append(append(text, digest...), '|')
 	h := sha256.Sum256(binary.BigEndian.AppendUint64(text, uint64(n)))

@@ -18,8 +18,8 @@ import (
 // contents are copied to a new file, in which lost rows appear as damaged blocks. The new file is
 // repaired in the usual way, and then atomically replaces the old file.
 
-// rebuiltSuffix is the suffix of the salvaged file until it replaces the damaged file. Open removes
-// such a file if a crash left it behind.
+// rebuiltSuffix is the suffix of the temporary file into which Salvage copies the readable contents
+// of a damaged file. If a crash leaves the temporary file behind, Open removes it.
 const rebuiltSuffix = ".rebuilt"
 
 var errNewer = errors.New(newerVersionHint)
@@ -33,19 +33,32 @@ var ErrUnsalvageable = errors.New("the table cannot be salvaged")
 type Salvaged struct {
 	DB *DB
 
-	Table          string     // name of the recovered schema; set only if the table was closed
-	Incomplete     bool       // some directory entries were lost, so Lost may be too low
-	JournalDamaged bool       // the newest journalled transactions were lost
-	Recreated      []string   // ids of the imports whose lost record was recreated
-	Lost           []LostRows // rows whose block is missing; damaged blocks remain in DB
+	// Table is the name of the recovered schema. It is set only if the damaged table was not open.
+	Table string
+	// Incomplete is true if some entries of the table's index were lost. The Lost field may then
+	// understate the number of lost rows.
+	Incomplete bool
+	// JournalDamaged is true if the journal was damaged, so that the most recent transactions were
+	// lost.
+	JournalDamaged bool
+	// Recreated lists the ids of the imports whose record was lost and has been rebuilt from their
+	// blocks.
+	Recreated []string
+	// Lost counts, for each import, the rows whose blocks are missing altogether. It does not count
+	// blocks that are known but unreadable, which remain in DB as damaged blocks.
+	Lost []LostRows
 
-	path   string // path of the damaged file
-	live   *DB    // the open table, whose in-memory state is used; nil if closed
-	keys   *keyFile
-	file   *damagedFile
-	state  *State
-	root   []byte // encrypted root; set if the journal must be replayed
-	isOpen bool   // true while DB is open
+	path string // path of the damaged file
+	// live is the damaged table if that table is open, and nil otherwise. The state of an open
+	// table is taken from memory instead of from the damaged file.
+	live  *DB
+	keys  *keyFile
+	file  *damagedFile
+	state *State
+	// root is the encrypted root record, which is needed to decrypt the journal. It is nil if there
+	// is no journal to replay.
+	root   []byte
+	isOpen bool // true while DB is open
 }
 
 // LostRows is the number of rows that were lost from one import.
@@ -89,7 +102,8 @@ func (s *Salvaged) Finish() error {
 	return s.DB.beforeWrite()
 }
 
-// Discard closes and removes the new file, unless it was renamed.
+// Discard closes and removes the new file. If the caller has already renamed the file to replace
+// the damaged one, nothing is removed.
 func (s *Salvaged) Discard() (err error) {
 	if s.isOpen {
 		s.isOpen, err = false, s.DB.Close()
@@ -183,8 +197,8 @@ func (s *Salvaged) findState() error {
 	return nil
 }
 
-// fitsItsSchema reports whether the schema includes the columns of every block. Blocks whose row
-// layout is unknown are ignored.
+// fitsItsSchema reports whether the recovered schema has all the columns that the blocks store. If
+// it does not, the schema is an outdated version. Blocks whose row layout is unknown are ignored.
 func (st *State) fitsItsSchema() bool {
 	return !slices.ContainsFunc(st.Blocks, func(b *Block) bool {
 		older := st.value(shapeName(b.ShapeID))
@@ -196,8 +210,8 @@ func (st *State) fitsItsSchema() bool {
 	})
 }
 
-// recount recomputes the row counts of the import records from the recovered blocks. It creates a
-// record for blocks whose import record was lost.
+// recount recomputes the row counts of the import records from the recovered blocks, and adds any
+// shortfall to s.Lost. If the record of a block's import was lost, recount creates a new record.
 func (s *Salvaged) recount() {
 	st, had := s.state, map[string]int{}
 	for _, r := range st.Imports {
@@ -218,7 +232,10 @@ func (s *Salvaged) recount() {
 	}
 	for _, r := range st.Imports {
 		before, known := had[r.ID]
-		if !known { // estimate the percentages; private jobs only check which splits are used
+		// If the import's record was lost, so were its split percentages. Substitute rough values
+		// that give a share to each split that has rows. Private jobs only check which splits are
+		// used, not the percentages.
+		if !known {
 			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
 			r.Shares.Validation, r.ByKey = 100-r.Shares.Train-r.Shares.Held, r.Feedback
 		}
@@ -308,7 +325,8 @@ func (s *Salvaged) putDirectory(btx *bbolt.Tx, next *DB) error {
 	return tx.putMeta(btx, next.sealRoot(st.root))
 }
 
-// replay applies the intact part of the journal, and counts the rows in the remainder as lost.
+// replay applies the intact part of the journal to the salvaged database. If the journal is
+// damaged, the rows that were journalled after the damage are counted as lost.
 func (s *Salvaged) replay() error {
 	if s.root == nil {
 		return nil
@@ -324,8 +342,9 @@ func (s *Salvaged) replay() error {
 	return err
 }
 
-// AdoptSchema returns an error if the salvaged schema is older than the rows. Otherwise it stores
-// the schema's row layout, whose entry may have been lost. tx must be a transaction of s.DB.
+// AdoptSchema checks the schema that was recovered from a damaged file. It returns an error if that
+// schema is an outdated version that does not fit the rows. Otherwise it stores the schema's row
+// layout again, because the stored copy may have been lost. tx must be a transaction of s.DB.
 func (tx *Tx) AdoptSchema(s *Salvaged) error {
 	if s.live == nil && tx.outgrowsSchema() {
 		return errEarlierSchema
@@ -336,7 +355,8 @@ func (tx *Tx) AdoptSchema(s *Salvaged) error {
 	return tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded)
 }
 
-// countLost adds the rows of the deltas that follow the damaged part of the journal to s.Lost.
+// countLost adds to s.Lost the rows that were lost with a damaged journal. It compares the row
+// counts in st with those in the readable journal records after the damage (later).
 func (s *Salvaged) countLost(st *State, later []*delta) {
 	var counted []string
 	for _, d := range slices.Backward(later) {
@@ -354,14 +374,16 @@ func (s *Salvaged) countLost(st *State, later []*delta) {
 }
 
 // outgrowsSchema reports whether an intact block has a value that the schema does not allow. This
-// happens if the salvage found only a version of the schema from before it was extended.
+// happens if the schema was extended with new categories or ranges, but only an earlier version was
+// recovered from the damaged file.
 func (tx *Tx) outgrowsSchema() bool {
 	if tx.schema == nil || !tx.schema.Grow {
 		return false
 	}
 	lenient := grownBy(tx.schema, nil)
 	for k := range lenient.Columns {
-		lenient.Columns[k].Required = false // a row may predate the column
+		// Allow missing values, because a row may have been stored before the column was added.
+		lenient.Columns[k].Required = false
 	}
 	var rows Rows
 	for _, b := range tx.Blocks() {

@@ -18,11 +18,16 @@ type Shape struct {
 	encoded []byte            // serialised name and width of each column
 	Columns map[string][2]int // start index and width of each column, by name
 	Blank   schemas.Row       // a row in which every value is missing
-	image   [2]int            // start and end of the packed pixels; zero if there are none
-	texts   map[int]int       // start index → end index of each column that stores original text
+	// image holds the start and end index of the image's pixels within a row. It is zero if the
+	// schema has no image column.
+	image [2]int
+	// texts covers the columns that store original text. It maps each such column's start index
+	// within a row to its end index.
+	texts map[int]int
 }
 
-// shapePrefix is the name prefix of the stored values that hold row layouts.
+// shapePrefix starts the name of each stored row layout. The table stores every Shape that its
+// blocks use as a named value.
 const shapePrefix = "shape/"
 
 func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
@@ -63,9 +68,9 @@ func (sh *Shape) Width() int { return len(sh.Blank) }
 
 // widening converts rows from an older Shape to a newer Shape.
 type widening struct {
-	from, to uint64      // ids of the shapes
-	places   []int       // index in the new row of each value of the old row
-	blank    schemas.Row // Shape.Blank of the newer shape
+	from, to uint64      // Shape.ID of the older and of the newer layout
+	places   []int       // places[i] is the index in the new row of value i of the old row
+	blank    schemas.Row // a row in the newer layout with all values missing
 }
 
 // widen returns the conversion from an older Shape to the Shape sh. The arguments are the older
@@ -75,7 +80,9 @@ func (sh *Shape) widen(from uint64, encoded []byte) (widening, error) {
 	r := canon.NewReader(encoded)
 	for r.More() {
 		column, width := sh.Columns[r.String()], r.Uint()
-		_, keepsText := sh.texts[column[0]] // such a column was narrower if it once stored only hashes
+		// A column must have the same width in both layouts. The exception is a column that now
+		// stores original text, which was narrower if it used to store only hashes.
+		_, keepsText := sh.texts[column[0]]
 		if width == 0 || width > uint64(column[1]) || width < uint64(column[1]) && !keepsText {
 			r.Fail("a stored column is not in the schema, or has a different width")
 			break

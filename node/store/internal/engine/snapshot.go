@@ -21,12 +21,14 @@ var ErrErased = errors.New("rows were deleted while they were being read")
 // each block in a separate bbolt transaction, so it can stay open for hours. It is safe for
 // concurrent use.
 type Snapshot struct {
-	db       *DB
-	state    *State
-	epoch    epoch
-	lasting  bool // true if it stays readable after its epoch ends
+	db    *DB
+	state *State
+	epoch epoch
+	// lasting is true for a snapshot from DB.Pin, which stays readable even after rows are
+	// destroyed or hidden.
+	lasting  bool
 	closed   atomic.Bool
-	erasures uint64 // value of db.erasures when the snapshot was taken
+	erasures uint64 // the DB's count of erasures when the snapshot was taken
 }
 
 // epoch is a period in which snapshots stay valid. It ends when rows are destroyed or hidden, or
@@ -41,8 +43,8 @@ func newEpoch() (e epoch) {
 	return e
 }
 
-// endEpoch invalidates all snapshots except those from Pin, and releases their blobs. The caller
-// must hold db.pins.
+// endEpoch invalidates the open snapshots, so that their reads fail with the given error and their
+// blobs can be deleted. Snapshots from Pin are exempt. The caller must hold db.pins.
 func (db *DB) endEpoch(why error) {
 	db.epoch.end(why)
 	maps.DeleteFunc(db.snapshots, func(sn *Snapshot, _ struct{}) bool { return !sn.lasting })
@@ -81,13 +83,14 @@ func (sn *Snapshot) Err() error { return context.Cause(sn.epoch.ended) }
 // snapshot was taken.
 func (sn *Snapshot) Erased() bool { return sn.db.erasures.Load() != sn.erasures }
 
-// AfterErase arranges to call f when Err becomes non-nil, in the manner of context.AfterFunc.
+// AfterErase arranges to call f when rows are destroyed or hidden, or the DB is closed. It works
+// like context.AfterFunc.
 func (sn *Snapshot) AfterErase(f func()) (stop func() bool) {
 	return context.AfterFunc(sn.epoch.ended, f)
 }
 
-// Box derives an encryption key for the given purpose from the wrapping key. The derived key is
-// therefore destroyed the next time rows are destroyed.
+// Box returns an encryption key for the given purpose, derived from the table's wrapping key.
+// Destroying rows replaces the wrapping key, after which the derived key can no longer be obtained.
 func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) {
 	err = sn.db.exclusively(func() (err error) {
 		box, err = sn.db.keys.open(sn.state.key.String())
@@ -144,7 +147,9 @@ type blobReader func(dst []byte, b blob) ([]byte, error)
 
 func (sn *Snapshot) readBlob(dst []byte, b blob) ([]byte, error) {
 	plain, err := sn.db.readBlob(dst, b)
-	switch { // check after the read, because the blob may have been deleted during it
+	// Check that the snapshot is valid after the read, not before it. The snapshot may have been
+	// invalidated and the blob deleted during the read.
+	switch {
 	case !sn.lasting && sn.Err() != nil:
 		return nil, sn.Err()
 	case sn.closed.Load():
@@ -209,8 +214,9 @@ func (sn *Snapshot) DamagedBlocks(ctx context.Context) (damaged []*Block, err er
 	return damaged, nil
 }
 
-// Omit removes damaged blocks from the snapshot, and counts their rows as lost. The snapshot must
-// not be in concurrent use.
+// Omit removes the given damaged blocks from this snapshot's view of the table, and adds their rows
+// to each import's Lost count. The stored table is not changed. The snapshot must not be in
+// concurrent use.
 func (sn *Snapshot) Omit(damaged []*Block) {
 	st := sn.state
 	sound := &State{version: st.version, Schema: st.Schema, Shape: st.Shape, values: st.values,

@@ -24,8 +24,9 @@ func (db *DB) Ready() error {
 	return db.CheckSpace(0)
 }
 
-// CheckSpace returns an error if writing the given number of bytes would use reserved disk space.
-// The error matches ErrDiskFull and syscall.ENOSPC, like a real disk-full error.
+// CheckSpace returns an error if writing the given number of bytes would leave too little free disk
+// space (see diskspace.Check). The error matches ErrDiskFull and syscall.ENOSPC, like a real
+// disk-full error.
 func (db *DB) CheckSpace(bytes int) error {
 	// bbolt is copy-on-write, so allow for twice the size.
 	if err := diskspace.Check(filepath.Dir(db.path), 2*uint64(bytes)); err != nil {
@@ -43,9 +44,10 @@ const tooLargeHint = "keep the file, and open it with a 64-bit build of choir th
 	"virtual memory limit; to use the store on this machine again, delete imports with the 64-bit " +
 	"build until the store is below 1 GiB"
 
-// maxStoreSize returns the size in bytes above which a store rejects new rows. bbolt maps the file
-// as one contiguous region whose size doubles, and a 32-bit address space rarely has 2 GiB free.
-// The limit is below 1 GiB to leave space for deletions.
+// maxStoreSize returns the size in bytes above which a store rejects new rows. Only 32-bit builds
+// have a limit. bbolt maps the file as one contiguous region, which it doubles as the file grows,
+// and a 32-bit address space rarely has 2 GiB free. The file must therefore stay within 1 GiB, and
+// the limit is a little lower to leave space for deletions.
 func maxStoreSize() int64 {
 	if bits.UintSize == 32 {
 		return 960 << 20

@@ -14,19 +14,22 @@ import (
 // State, and callers must not modify anything that it refers to.
 type State struct {
 	root
-	version  uint64 // number of commits since the store was opened
-	Revision uint64 // number of those commits that changed rows or the schema
-	restores int    // number of restores from a backup
+	version uint64 // number of commits since the store was opened
+	// Revision is the number of commits that have changed rows or the schema since the store was
+	// opened.
+	Revision uint64
+	restores int // number of backups restored since the store was opened
 
-	Schema  *schemas.Schema // nil until set
+	Schema  *schemas.Schema // nil if the table has no schema yet
 	Shape   *Shape          // row layout of Schema
 	Imports []*ImportRecord // oldest first
 	Blocks  []*Block        // sorted by Block.Place
-	values  []*value        // sorted by name
+	values  []*value        // named values, sorted by name
 
 	once    sync.Once
 	ordered []*Block // cached result of InOrder
-	// feedbackID is the id of the feedback import, if there is one. It is set by InOrder.
+	// feedbackID caches the id of the import that holds feedback. InOrder sets it, and leaves it
+	// empty if there is no such import.
 	feedbackID string
 }
 
@@ -52,8 +55,8 @@ func (st *State) InOrder() []*Block {
 	return st.ordered
 }
 
-// byImport groups blocks by import, and orders the groups like the imports argument. Blocks of the
-// same import keep their relative order.
+// byImport returns the blocks grouped by import. The groups are in the same order as the given
+// imports. Blocks of the same import keep their relative order.
 func byImport(blocks []*Block, imports []*ImportRecord) []*Block {
 	of := make(map[string][]*Block, len(imports))
 	for _, b := range blocks {
@@ -143,7 +146,7 @@ func (st *State) firstRow(of *Block) int {
 	return n
 }
 
-// ValueNames returns the names of the values that start with prefix, in sorted order.
+// ValueNames returns the sorted names of all stored values whose name starts with prefix.
 func (st *State) ValueNames(prefix string) (names []string) {
 	i, _ := slices.BinarySearchFunc(st.values, prefix, compareName)
 	for ; i < len(st.values) && strings.HasPrefix(st.values[i].name, prefix); i++ {

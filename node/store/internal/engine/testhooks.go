@@ -61,7 +61,7 @@ type Stats struct {
 	BoltPages    int      // pages that bbolt has allocated since Open
 	JournalPages int      // journal pages in use
 	UnsavedBlobs int      // blobs held in memory until the next checkpoint
-	Key          string   // name of the wrapping key
+	Key          string   // name of the key that currently encrypts the table's index
 	Keys         []string // names of all keys in the key file
 }
 
@@ -75,8 +75,9 @@ func (db TestHooks) Stats() Stats {
 // CollectGarbage deletes all unreferenced blobs immediately, however few there are.
 func (db TestHooks) CollectGarbage() error { return db.collect(1) }
 
-// CheckLeaks collects garbage, and then returns an error if an unreferenced blob remains, a
-// snapshot is open, or the key file holds anything but the wrapping key and its spare.
+// CheckLeaks deletes unreferenced blobs, and then checks that no resources have leaked. It returns
+// an error if an unreferenced blob remains or a snapshot is still open. It also returns an error
+// unless the key file holds exactly two keys: the current wrapping key and the spare key.
 func (db TestHooks) CheckLeaks() error {
 	unused := 0
 	for e := range db.State().entries() {

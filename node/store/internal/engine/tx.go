@@ -14,8 +14,9 @@ import (
 )
 
 // Tx is a write transaction, and the only way to write to a DB. It adds, replaces and drops blocks,
-// imports and values. It stages their blobs in as many bbolt transactions as necessary, unseen by
-// readers; Commit then publishes all changes in one final bbolt transaction.
+// imports and values. It writes their data to the file in as many bbolt transactions as necessary,
+// but readers do not see that data yet. Commit then makes all changes visible in one final bbolt
+// transaction.
 //
 // A Tx is not safe for concurrent use. Always call Abort when done, even after Commit. After an
 // error, only Abort may be called.
@@ -25,38 +26,45 @@ type Tx struct {
 	schema *schemas.Schema // nil if the table has no schema
 	shape  *Shape
 
-	// Changes relative to base. A nil element marks a removal.
-	written map[uint64]*Block        // by Block.Place
-	imports map[string]*ImportRecord // by id
-	values  map[string]*value        // by name
+	// These maps hold the transaction's changes to the base state. A nil element means that the
+	// block, import or value was removed.
+	written map[uint64]*Block        // changed blocks, keyed by Block.Place
+	imports map[string]*ImportRecord // changed import records, keyed by import id
+	values  map[string]*value        // changed values, keyed by name
 
-	added     []*ImportRecord // new imports, in order
+	added     []*ImportRecord // new imports, in the order in which they were added
 	appenders []*Appender
 	hints     map[FeedbackKey]uint64 // changes to the feedback index
 
-	ownBlobs map[uint64]bool   // blobs that this transaction created and still uses
-	pending  map[uint64][]byte // the subset of ownBlobs not yet written to the file
-	bytes    int               // total size of pending
-	garbage  []uint64          // blobs written to the file but no longer needed
+	ownBlobs map[uint64]bool // blobs that this transaction created and still uses
+	// pending holds the ciphertexts of the transaction's blobs that have not been written to the
+	// file yet, keyed by blob id.
+	pending map[uint64][]byte
+	bytes   int      // total size of the ciphertexts in pending
+	garbage []uint64 // blobs written to the file but no longer needed
 
 	locked          bool // true if the transaction holds the edit lock
-	staging         bool // true if started by Begin
+	staging         bool // true if DB.Begin started the transaction
 	newSchema       bool
 	restore         bool
 	repairs         bool
 	destroys, hides bool
-	erases          bool                      // see SetErasure
-	usesReserve     bool                      // see UseReserve
-	withCommit      func(btx *bbolt.Tx) error // migration work for the final bbolt transaction
-	done            bool
-	dry             *dryRun // nil except in a dry run
+	erases          bool // true if the commit is an erasure; see SetErasure
+	// usesReserve is true if the transaction may use the disk space that is normally kept free.
+	usesReserve bool
+	// withCommit is set only during a file format migration. It runs inside the commit's final
+	// bbolt transaction, and deletes the old data.
+	withCommit func(btx *bbolt.Tx) error
+	done       bool
+	dry        *dryRun // nil except in a dry run
 
-	small       bool // true if the commit may use the journal
-	replayed    bool // true when replaying the journal
+	small       bool // true if the commit is small enough to be written to the journal
+	replayed    bool // true if the transaction replays the journal
 	endsJournal bool
 }
 
-// FlushBytes is the approximate number of bytes written in one bbolt transaction.
+// FlushBytes is the approximate number of bytes that a large write puts into one bbolt transaction
+// before it starts the next.
 const FlushBytes = 1 << 20
 
 // ErrNoBlock is returned if no block has the requested Block.Place.
@@ -90,8 +98,9 @@ func (db *DB) tryEdit() *Tx {
 }
 
 // Begin starts a transaction without taking the edit lock, so other transactions can commit
-// concurrently. Until Lock is called, it may only add imports and rewrite their blocks. While it is
-// open, the table's schema can only be extended.
+// concurrently. Until Lock is called, the transaction may only add new imports and rewrite the
+// blocks of those imports. While the transaction is open, the only permitted change to the table's
+// schema is an extension.
 func (db *DB) Begin() *Tx {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -101,8 +110,8 @@ func (db *DB) Begin() *Tx {
 	return tx
 }
 
-// BeginRestore is like Begin for a transaction that fills an empty table from a backup. Once it
-// commits, all transactions that started earlier fail.
+// BeginRestore is like Begin, but for a transaction that fills an empty table from a backup. After
+// this transaction commits, any transaction that started before that commit fails.
 func (db *DB) BeginRestore() (*Tx, error) {
 	tx := db.Begin()
 	db.mu.Lock()
@@ -116,9 +125,9 @@ func (db *DB) BeginRestore() (*Tx, error) {
 	return tx, nil
 }
 
-// HoldStaging calls f while preventing transactions created by Begin from starting or ending. The
-// argument of f is true if any such transaction is in progress. The function f must not wait for
-// the edit lock.
+// HoldStaging calls f, and prevents transactions created by Begin from starting or ending until f
+// returns. It passes true to f if any such transaction is in progress. The function f must not wait
+// for the edit lock.
 func (db *DB) HoldStaging(f func(open bool) error) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -142,8 +151,9 @@ func (db *DB) lockEdits(ctx context.Context) error {
 	}
 }
 
-// Lock acquires the edit lock, unless the transaction already holds it, and rebases the transaction
-// on the current state.
+// Lock acquires the edit lock, which a transaction needs in order to commit. Other transactions may
+// have committed since Begin, so Lock also updates Base to the current state. It does nothing if
+// the transaction already holds the lock.
 func (tx *Tx) Lock(ctx context.Context) error {
 	if tx.done {
 		return errors.New("the transaction has already ended")
@@ -177,9 +187,9 @@ func (tx *Tx) SetSchema(schema *schemas.Schema) {
 	tx.schema, tx.shape, tx.newSchema = schema, ShapeOf(schema), true
 }
 
-// UseSchema makes the transaction validate rows against a different schema with the same row
-// layout, without storing that schema. Before Commit, either call SetSchema or switch back to the
-// schema of Base.
+// UseSchema makes the transaction validate rows against the given schema, without storing that
+// schema. The schema must have the same row layout as the current one. Before Commit, either call
+// SetSchema or switch back to Base().Schema.
 func (tx *Tx) UseSchema(schema *schemas.Schema) { tx.schema = schema }
 
 // Block returns the block with the given Block.Place, including the transaction's changes. It
@@ -262,9 +272,9 @@ func (tx *Tx) Rewrite(rows *Rows) error {
 	return tx.write(old.ImportID, &rows.Batch)
 }
 
-// Hide stores the Meta.Hidden flags of the given rows without rewriting the block's data. Other
-// edits to the rows are not saved. The commit invalidates snapshots, unless the block has no hidden
-// rows afterwards.
+// Hide stores which rows of a block are hidden (Meta.Hidden), without rewriting the block's data.
+// Other edits to the rows are not saved. If the set of hidden rows changes and is not empty
+// afterwards, the commit invalidates open snapshots.
 func (tx *Tx) Hide(rows *Rows) error {
 	old, err := tx.sourceOf(rows)
 	if err != nil {
@@ -310,8 +320,8 @@ func (tx *Tx) setBlock(place uint64, b *Block) {
 	tx.written[place] = b
 }
 
-// stage encrypts a plaintext as a new pending blob. It first flushes the earlier pending blobs if
-// their total size has reached FlushBytes.
+// stage encrypts a plaintext as a new blob, and buffers the blob in memory until the next flush. If
+// the buffer already holds FlushBytes or more, stage first writes the buffered blobs to the file.
 func (tx *Tx) stage(plain []byte) (blob, error) {
 	if tx.bytes >= FlushBytes && !tx.replayed {
 		if err := tx.flush(nil); err != nil {
@@ -326,7 +336,8 @@ func (tx *Tx) stage(plain []byte) (blob, error) {
 	return b, nil
 }
 
-// unstage discards b if this transaction created it.
+// unstage discards a blob that this transaction created but no longer needs. It does nothing for
+// any other blob.
 func (tx *Tx) unstage(b blob) {
 	if sealed, is := tx.pending[b.id]; is {
 		delete(tx.pending, b.id)
@@ -344,8 +355,8 @@ func (tx *Tx) readBlob(dst []byte, b blob) ([]byte, error) {
 	return tx.db.readBlob(dst, b)
 }
 
-// flush writes the pending blobs to the file. If a callback is given, flush calls it in the same
-// bbolt transaction.
+// flush writes the blobs that the transaction has buffered in memory to the file. If a callback is
+// given, flush calls it in the same bbolt transaction.
 func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	if tx.bytes > 0 && !tx.usesReserve {
 		if err := tx.db.CheckSpace(tx.bytes); err != nil {
@@ -354,8 +365,8 @@ func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	}
 	tx.garbage = append(tx.garbage, tx.db.takeGarbage(fewBlobs)...)
 	err := tx.db.update(func(btx *bbolt.Tx) error {
-		// Deletions and migrations are exempt from the size limit, because they free space in the
-		// end.
+		// Enforce the store's maximum size, except when destroying rows or migrating the file
+		// format. Those operations write new data first, but free space in the end.
 		if tx.bytes > 0 && !tx.destroys && tx.withCommit == nil {
 			if err := tx.db.checkGrowth(btx, tx.bytes); err != nil {
 				return err
@@ -411,8 +422,8 @@ func (tx *Tx) end() {
 	}
 }
 
-// collectQuietly calls collect and only logs any error, because garbage collection does not affect
-// the result of the preceding transaction.
+// collectQuietly deletes unreferenced blobs like collect, but logs any error instead of returning
+// it. A failed cleanup does not affect the result of the preceding transaction.
 func (db *DB) collectQuietly(minimum int) {
 	if err := db.collect(minimum); err != nil {
 		db.log.Warn("could not reclaim unused disk space", "err", fmt.Errorf("%s: %w", db.path, err))

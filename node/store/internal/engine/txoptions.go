@@ -14,8 +14,9 @@ func (tx *Tx) Destroy() { tx.destroys, tx.usesReserve = true, true }
 // Destroys reports whether Destroy was called.
 func (tx *Tx) Destroys() bool { return tx.destroys }
 
-// SetErasure sets whether the rows that the transaction destroys or hides count as an erasure for
-// Snapshot.Erased. Expiry does not count as an erasure.
+// SetErasure sets whether the rows that the transaction destroys or hides are treated as erased. If
+// they are, the commit makes Snapshot.Erased return true for all earlier snapshots. Erasing a
+// customer or deleting an import is such an erasure, but removing expired rows is not.
 func (tx *Tx) SetErasure(erases bool) { tx.erases = erases }
 
 // MarkRepair marks the transaction as a repair. Its commit invalidates all snapshots and removes
@@ -25,14 +26,17 @@ func (tx *Tx) MarkRepair() { tx.repairs, tx.endsJournal = true, true }
 // Repairs reports whether MarkRepair was called.
 func (tx *Tx) Repairs() bool { return tx.repairs }
 
-// UseReserve allows the transaction to use the reserved disk space.
+// UseReserve allows the transaction to write even if the disk is nearly full, by using the disk
+// space that is normally kept free.
 func (tx *Tx) UseReserve() { tx.usesReserve = true }
 
-// HasRoom reports whether there is enough disk space for more writes without using the reserve.
+// HasRoom reports whether the transaction can write another FlushBytes without using the disk space
+// that is normally kept free.
 func (tx *Tx) HasRoom() bool { return tx.db.CheckSpace(tx.bytes+FlushBytes) == nil }
 
-// AllowJournal allows the commit to use the journal, provided that the given number of written rows
-// is at most smallRows.
+// AllowJournal allows a small commit to be written to the journal instead of the bbolt file. The
+// argument is the number of rows that the transaction writes. The journal is not used if that
+// number exceeds smallRows.
 func (tx *Tx) AllowJournal(rows int) { tx.small = rows <= smallRows }
 
 // dryRun holds the arguments of Tx.DryRun.
@@ -51,7 +55,8 @@ func (tx *Tx) DryRun(from, to *schemas.Schema) error {
 // IsDryRun reports whether DryRun was called.
 func (tx *Tx) IsDryRun() bool { return tx.dry != nil }
 
-// assumeSchema substitutes the dry run's schema into the base state.
+// assumeSchema makes a dry run behave as if its new schema had already been set, by replacing the
+// schema in the transaction's base state. It does nothing unless Tx.DryRun was given a new schema.
 func (tx *Tx) assumeSchema() error {
 	if tx.dry == nil || tx.dry.to == nil {
 		return nil

@@ -10,19 +10,25 @@ import (
 )
 
 // value is a named byte string that the store keeps alongside its rows. A transaction writes values
-// and rows atomically. Backups include all values, even those unknown to this version of choir,
-// except the ones that InBackups excludes.
+// and rows atomically. Backups include every value for which InBackups returns true, even if this
+// version of choir does not recognise the value's name.
 type value struct {
-	name   string
-	id     uint64 // identifies the slot; slots are not encrypted, so they must not reveal the name
-	inline []byte // the data of a small value; larger values use body
+	name string
+	// id forms the bbolt key under which the value is stored. The name cannot be used for this,
+	// because bbolt keys are not encrypted and would reveal it.
+	id uint64
+	// inline holds the data of a small value. The data of a larger value is in a separate blob
+	// (body).
+	inline []byte
 	body   blob
 }
 
 const (
 	LocalPrefix = "~"
 	inlineBytes = 128
-	maxValue    = 32 << 20 // small enough for one frame of a backup
+	// maxValue is the maximum size of a value in bytes. A value must fit in one frame of a backup
+	// file.
+	maxValue = 32 << 20
 )
 
 func (v *value) slot() string  { return numberedSlot(slotValue, v.id) }
@@ -112,7 +118,8 @@ func (tx *Tx) PutValue(name string, b []byte) (err error) {
 			maxValue)
 	}
 	v := &value{name: name, id: tx.db.lastBlob.Add(1)}
-	// row layouts are always inline, since every read may need them
+	// Small values are stored directly in their directory entry instead of in a blob. So are row
+	// layouts of any size, because reading any block may need them.
 	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) {
 		v.inline = bytes.Clone(b)
 	} else if v.body, err = tx.stage(b); err != nil {

@@ -11,12 +11,12 @@ import (
 
 // All times in this package are Unix times, and all durations are in seconds.
 const (
-	// earliest is the earliest plausible time, 1 January 2002. Smaller values are counters rather
-	// than times, or come from clocks that were never set. Such clocks start in 1970, 1980, 2000 or
-	// 2001.
+	// earliest is the earliest plausible time, 1 January 2002. A smaller value is either a counter
+	// rather than a time, or comes from a clock that was never set. Such clocks start in 1970,
+	// 1980, 2000 or 2001.
 	earliest = 1_009_843_200
-	// ahead is the maximum by which a plausible row time can be later than the row's arrival. It
-	// allows for local times in any time zone.
+	// ahead is how far a row's timestamp may be after the row's arrival and still be plausible. One
+	// day allows for timestamps in the local time of any time zone.
 	ahead = day
 	// eastmost is the maximum offset by which a local time can be ahead of UTC.
 	eastmost = 14 * 60 * 60
@@ -25,7 +25,7 @@ const (
 	year = 366 * day
 )
 
-// Never is a cutoff that is earlier than every row, so no rows expire.
+// Never is an expiry cutoff that is earlier than every row's time, so no rows expire.
 const Never = math.MinInt64
 
 // Times reads the value of a schema's time column from rows.
@@ -52,13 +52,14 @@ type Timing uint8
 // Timing values, from most to least reliable.
 const (
 	Exact    Timing = iota
-	Zoneless        // has no time zone, so it may be a local time
-	Undated         // missing, implausible or guessed
+	Zoneless        // the timestamp has no time zone, so it may be a local time
+	Undated         // the timestamp is missing, implausible or guessed
 )
 
-// timing returns a row's time and its reliability. It starts from the Timing that the source
-// claims, and downgrades it based on the value. For example, a date written as digits, such as
-// 202003041630, has no time zone.
+// timing returns a row's timestamp and how reliable that timestamp is. The claimed argument is the
+// reliability that the row's source reported. The result is less reliable if the value itself
+// requires that. For example, a date written as digits, such as 202003041630, cannot have a time
+// zone.
 func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Timing) {
 	at, ok := t.Of(row, arrived)
 	if !ok {
@@ -71,9 +72,9 @@ func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Ti
 	return at, claimed
 }
 
-// Born returns the time from which a row's age is measured: the row's own time if that is
-// plausible, and otherwise its arrival time. If the clock was not set when the row arrived, the
-// since argument replaces the arrival time.
+// Born returns the time from which a row's age is measured. This is the row's own timestamp if that
+// is plausible, and otherwise the row's arrival time. If the node's clock was not set when the row
+// arrived, the since argument is used as the arrival time.
 func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	if arrived < earliest {
 		arrived = since
@@ -84,8 +85,10 @@ func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	return arrived
 }
 
-// Latest returns the later of an erased row's arrival time and its own time. The tombstone must
-// cover that time, even if the clock or the file's time zone was wrong.
+// Latest returns the time up to which a tombstone must block rows in order to cover this erased
+// row. This is the later of the row's arrival time and its own timestamp. The timestamp is accepted
+// even if it is up to a year in the future, because the node's clock or the file's time zone may
+// have been wrong.
 func (t Times) Latest(row schemas.Row, arrived, now int64) int64 {
 	if at, ok := t.Of(row, max(arrived, now)+year); ok {
 		return max(at, arrived)

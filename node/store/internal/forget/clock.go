@@ -2,41 +2,52 @@ package forget
 
 import "cmp"
 
-// Clock tracks the node's time and how much of it is confirmed, so that a wrong clock cannot
-// destroy rows. Expired rows are hidden according to the node's time, but destroyed only according
+// Clock protects rows from being destroyed because of a wrong clock. It tracks two times: the
+// node's current time, and the confirmed time, which is the latest time that is trusted to have
+// really passed. Expired rows are hidden according to the node's time, but destroyed only according
 // to the confirmed time. The zero value has not seen any reading yet.
 //
 // Time during which the node runs is confirmed immediately, and so are small jumps of the machine's
 // clock, such as an overnight shutdown. A larger jump is confirmed once the node has run for as
-// long as the jump. A time that the machine's clock has not reached, such as one taken from the
-// coordinators, is never confirmed by waiting.
+// long as the jump. The node's time may be ahead of the machine's clock, for example if it comes
+// from the coordinators. Waiting never confirms a jump to such a time.
 type Clock struct {
-	Since int64 `json:"since"` // the first confirmed time
-	Seen  int64 `json:"seen"`  // the last time seen; never before Confirmed
-	// decreases only after the clock has been earlier than it for a day
+	// Since is the first time that was confirmed (see Clock). It is 0 if no time has been confirmed
+	// yet.
+	Since int64 `json:"since"`
+	// Seen is the node's time at the last reading, or Confirmed if that is later.
+	Seen int64 `json:"seen"`
+	// Confirmed is the latest time that is trusted to have really passed. If the machine's clock is
+	// set back, Confirmed follows it only after the node has run for a day with the earlier time.
 	Confirmed int64 `json:"confirmed"`
-	Waited    int64 `json:"waited"` // running time since the last large jump
+	// Waited is the number of seconds for which the node has run since the last large jump of its
+	// clock.
+	Waited int64 `json:"waited"`
 }
 
 // Reading is one sample of the node's clocks.
 type Reading struct {
 	Node    int64 // the node's time, which may come from the coordinators
-	Machine int64 // the machine's clock
-	Ran     int64 // running time since the previous reading
+	Machine int64 // the time according to the machine's own clock
+	Ran     int64 // seconds for which the node has run since the previous reading
 }
 
-// Shared reports whether the machine's clock has reached the node's time.
+// Shared reports whether the machine's own clock confirms the node's time, which may come from the
+// coordinators. This is true if the machine's clock is ahead of the node's time, or at most two
+// minutes behind it.
 func (r Reading) Shared() bool { return r.Machine >= r.Node-agree }
 
 // agree is the number of seconds by which the machine's clock may lag the node's time and still
 // count as agreeing with it.
 const agree = 120
 
-// Tolerance returns the largest clock jump that needs no confirmation. The keep argument is the
-// shortest retention period. The cap of three days allows for a weekend shutdown.
+// Tolerance returns the largest clock jump, in seconds, that is trusted immediately. It is a tenth
+// of the shortest retention period (keep), but at most three days. Three days allow for a machine
+// that is switched off over a weekend.
 func Tolerance(keep int64) int64 { return min(3*day, keep/10) }
 
-// After returns c updated with the reading r.
+// After returns the state of c after a new reading r of the node's clocks. Clock jumps of up to
+// tolerance seconds are trusted immediately.
 func (c Clock) After(r Reading, tolerance int64) Clock {
 	own, step, gain := r.Shared(), r.Node-c.Seen, r.Ran
 	if c.Since == 0 {
@@ -46,7 +57,8 @@ func (c Clock) After(r Reading, tolerance int64) Clock {
 		return c
 	}
 	switch {
-	// The clock went back, perhaps only because it has not been set yet.
+	// The clock has gone back, perhaps only because it has not been set yet. Accept the earlier
+	// time only after the node has run for a day.
 	case own && r.Node < c.Confirmed-tolerance:
 		if c.Waited += r.Ran; c.Waited >= day {
 			return c.Confirm(r.Node)
@@ -66,7 +78,8 @@ func (c Clock) After(r Reading, tolerance int64) Clock {
 	return c
 }
 
-// Confirm returns c with its confirmed time set to the given time. It ignores a time before 2002.
+// Confirm returns a copy of c that trusts the given time as correct. It ignores a time before 2002,
+// which comes from a clock that was never set.
 func (c Clock) Confirm(now int64) Clock {
 	if now < earliest {
 		return c
@@ -74,26 +87,29 @@ func (c Clock) Confirm(now int64) Clock {
 	return Clock{Since: cmp.Or(c.Since, now), Seen: now, Confirmed: now}
 }
 
-// HoldTime is the running time, in seconds, after which a Hold is released automatically.
+// HoldTime is the number of seconds for which the node must run before a Hold ends automatically.
+// The expired rows that the Hold protected may then be destroyed.
 const HoldTime = 7 * day
 
-// Hold delays the destruction of expired rows when it looks like a mistake, for example when most
-// of a table expires at once. The zero value means that there is no hold.
+// Hold delays the destruction of expired rows if their expiry looks like a mistake, for example
+// when most of a table expires at once. The zero value means that there is no delay.
 type Hold struct {
-	Cutoff int64 `json:"cutoff"` // the expiry cutoff when the hold started
-	Waited int64 `json:"waited"` // running time since the hold started
+	Cutoff int64 `json:"cutoff"` // rows older than this time had expired when the delay started
+	Waited int64 `json:"waited"` // seconds for which the node has run since the delay started
 }
 
-// Release determines which expired rows of a table may be destroyed. The cutoff argument is the
-// time before which rows have expired, based on the confirmed time. The suspicious argument is true
-// if destroying those rows needs confirmation. Release returns the updated hold, and the time
-// before which rows may be destroyed.
+// Release determines which expired rows of a table may be destroyed. Rows older than the cutoff
+// have expired according to the confirmed time (see Clock). The suspicious argument is true if
+// their expiry looks like a mistake, in which case a delay starts. Release returns the updated
+// Hold, and the time before which rows may be destroyed.
 //
-// When a hold ends, it releases only the rows that had expired when it started, plus those that
-// expired while the node has run since then. Shortening the retention period near the end of a hold
-// therefore does not release more rows.
+// When the delay ends, only two groups of rows may be destroyed: those that had expired when it
+// started, and those that expired while the node has run since then. Shortening the retention
+// period near the end of the delay therefore does not destroy more rows.
 func (h Hold) Release(cutoff int64, suspicious bool) (next Hold, upTo int64) {
-	if cutoff < h.Cutoff { // the retention period or the clock was corrected
+	// If the cutoff has moved back, the retention period or the clock was corrected, so cancel the
+	// delay.
+	if cutoff < h.Cutoff {
 		h = Hold{}
 	}
 	switch {

@@ -19,7 +19,9 @@ type Describer struct {
 	Hashed  []string // names of the columns that hold only hashes
 
 	all []placed
-	ids []*schemas.Column // for each history column, the id column it is built from; else nil
+	// ids has one element per column. For a history column (a sequence of ids from earlier rows),
+	// the element is the column that those ids come from. For other columns it is nil.
+	ids []*schemas.Column
 }
 
 // NewDescriber returns a Describer for rows of the schema s.
@@ -82,7 +84,9 @@ func readable(c *schemas.Column, x float64) any {
 		return c.Categories[int(x)]
 	case x <= float64(len(c.Categories)) && x >= 1:
 		return c.Categories[int(x)-1]
-	case c.Kind == schemas.Time && schemas.StoredTime(x).Year() >= 1980: // smaller numbers are counters
+	// A value before 1980 is probably a counter rather than a time, so it is shown as a plain
+	// number.
+	case c.Kind == schemas.Time && schemas.StoredTime(x).Year() >= 1980:
 		return schemas.StoredTime(x).Format(time.RFC3339)
 	}
 	return json.Number(strconv.FormatFloat(x, 'f', -1, 64))

@@ -10,7 +10,8 @@ import (
 type Matcher struct {
 	owners Owners
 	times  Times
-	sets   []markedSet // empty if no row can match
+	// sets holds the tombstones, grouped by HMAC secret. It is empty if no row can match.
+	sets []markedSet
 }
 
 type markedSet struct {
@@ -39,7 +40,8 @@ func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 // columns.
 func (m *Matcher) Idle() bool { return len(m.sets) == 0 }
 
-// of iterates over the tombstones of a row's owners, skipping lifted tombstones.
+// of iterates over the tombstones of a row's owners. It skips tombstones in the state Lifted, which
+// no longer block any rows.
 func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
 		for _, set := range m.sets {
@@ -52,9 +54,10 @@ func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	}
 }
 
-// Erased reports whether a stored row must be destroyed. That is the case if the row arrived before
-// its owner was erased, or if it would be blocked if it arrived now. Stored rows do not record
-// whether their time had a time zone, so the time is treated as Zoneless.
+// Erased reports whether a stored row must be destroyed because its owner was erased. This is true
+// if the row arrived before the erasure, or if the owner's tombstone would block the row from being
+// imported. Stored rows do not record whether their timestamp had a time zone, so Erased assumes
+// that it had none.
 func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	for t := range m.of(row) {
 		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
@@ -64,8 +67,8 @@ func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	return false
 }
 
-// Gate filters expired rows and rows of erased owners out of one import. Rows must be passed to it
-// in order. It is not safe for concurrent use.
+// Gate filters the rows of one import. It rejects rows that have expired, and rows whose owner has
+// been erased. Rows must be passed to it in input order. It is not safe for concurrent use.
 type Gate struct {
 	Expired int // number of rows rejected as too old
 	Blocked int // number of rows rejected because their owner was erased
@@ -81,8 +84,8 @@ func NewGate(s *schemas.Schema, ts Tombstones, now, cutoff int64) *Gate {
 	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
-// Admit reports whether a row may be stored. It also clears any of the row's history columns that
-// may contain an id from a rejected or erased row.
+// Admit reports whether a row may be stored. A row can have history columns, which list ids from
+// earlier rows. Admit clears any such column that may contain an id from a rejected or erased row.
 func (g *Gate) Admit(row schemas.Row, timing Timing) bool {
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true

@@ -7,17 +7,20 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Histories removes traces of deleted rows from the history columns of other rows. A history is a
-// sequence of ids from earlier rows. It is stored as it arrived with the row's file or prediction
-// request. Clearing a history loses nothing else, because readers rebuild histories from the
-// remaining rows.
+// Histories removes traces of deleted rows from other rows. A row can have a history column, which
+// lists ids from earlier rows, so a deleted row's id can survive there. The table stores each
+// history as it arrived in the row's file or prediction request. Clearing a history loses no other
+// information, because readers rebuild histories from the remaining rows.
 type Histories struct{ columns []history }
 
-// history is a sequence column that is built from earlier rows.
+// history is a sequence column that lists ids from earlier rows of the same group.
 type history struct {
 	placed
-	by    int              // index, within a row, of the id that groups the rows
-	noted map[float64]bool // groups from which a row was removed
+	// by is the index within a row of the column that groups the rows (Column.By). Rows with the
+	// same value in that column contribute to the same history.
+	by int
+	// noted holds the values of the grouping column for which a row was removed.
+	noted map[float64]bool
 }
 
 // HistoriesOf returns the Histories for the history columns of s, with no removed rows recorded.
@@ -31,14 +34,16 @@ func HistoriesOf(s *schemas.Schema) *Histories {
 	return h
 }
 
-// SharesHistories reports whether a row's history can include rows of a different owner.
+// SharesHistories reports whether, in the schema s, a row's history column can list ids from the
+// rows of a different row owner.
 func SharesHistories(s *schemas.Schema) bool {
 	owners := OwnersOf(s)
 	return slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
 }
 
-// Note records that row is being removed.
+// Note records that the given row is being removed, so that Blank clears the histories that may
+// contain its id.
 func (h *Histories) Note(row schemas.Row) {
 	for _, c := range h.columns {
 		if !math.IsNaN(row[c.by]) {
@@ -47,15 +52,15 @@ func (h *Histories) Note(row schemas.Row) {
 	}
 }
 
-// Empty clears all histories in row.
+// Empty clears all history columns of the given row.
 func (h *Histories) Empty(row schemas.Row) {
 	for _, c := range h.columns {
 		clear(row[c.from:c.to])
 	}
 }
 
-// Blank clears each of the row's histories that may include a removed row (see Note). It reports
-// whether it changed the row.
+// Blank clears each history column of the row that may contain an id from a removed row. Removed
+// rows must first be passed to Note. Blank reports whether it changed the row.
 func (h *Histories) Blank(row schemas.Row) (changed bool) {
 	for _, c := range h.columns {
 		if row[c.to-1] != 0 && c.noted[row[c.by]] {

@@ -20,14 +20,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Person identifies a row owner. An id can be written in equivalent ways, such as 77 and 77.0, and
-// Person holds the hash of each. If the id is an integer, it also holds a code for its numeric
-// value. Every owner column (see OwnersOf) represents the id as one of these values, so one Person
-// works for all tables.
+// Person identifies a row owner (a customer) in any table. The same id can be written in several
+// ways, such as 77 and 77.0, so Person holds the hash of each form. If the id is an integer, Person
+// also holds a code for its numeric value (see numbered). Every owner column represents the id as
+// one of these values.
 type Person []float64
 
-// wholeNumber matches an integer such as 77, and also 77.0, which pandas writes if the column has
-// missing values.
+// wholeNumber matches an integer such as 77. It also matches 77.0, because pandas writes integers
+// in that form if their column has missing values.
 var wholeNumber = regexp.MustCompile(`^(-?\d+)(\.0+)?$`)
 
 // Named returns the Person with the given id. Its error never contains the id.
@@ -46,9 +46,10 @@ func Named(id string) (Person, error) {
 	return slices.Compact(who), nil
 }
 
-// numbered returns the code for an id in a numeric id column, where 0077 and 77 are the same id.
-// The code never equals the hash of an id, because columns that hash their ids treat 0077 and 77 as
-// different owners.
+// numbered returns the value that represents an owner's id in a Person, if the id comes from a
+// numeric column. In such a column, 0077 and 77 are the same id, whereas a column of hashed ids
+// treats them as different owners. The result is therefore outside the range of the hashes, so that
+// the two kinds are never confused.
 func numbered(id float64) float64 { return schemas.OwnerHashes + 1 + id }
 
 // placed is a column and the index range [from, to) of its values in a row.
@@ -71,8 +72,8 @@ func place(s *schemas.Schema, want func(*schemas.Column) bool) (found []placed) 
 // Owners lists the owner columns of a schema.
 type Owners []placed
 
-// OwnersOf returns the owner columns of s that identify owners uniquely (see Collides). The result
-// may be empty.
+// OwnersOf returns the columns of s that identify a row's owner. It omits columns in which
+// different owners could have the same hash (see Collides). The result may be empty.
 func OwnersOf(s *schemas.Schema) Owners {
 	return place(s, func(c *schemas.Column) bool { return c.Owner && !Collides(c) })
 }
@@ -121,8 +122,8 @@ func (o Owners) Has(row schemas.Row, who Person) bool {
 	return false
 }
 
-// Lacks reports whether row may have an unidentified owner, because an owner column is empty or the
-// schema has no owner column.
+// Lacks reports whether the row may belong to a customer who is not recorded in it. This is true if
+// one of the row's owner columns is empty, or if the schema has no owner column.
 func (o Owners) Lacks(row schemas.Row) bool {
 	return len(o) == 0 ||
 		slices.ContainsFunc(o, func(c placed) bool { return math.IsNaN(row[c.from]) })

@@ -17,21 +17,27 @@ type State uint8
 
 // States of a tombstone.
 const (
-	Ordered State = iota // blocks all rows; the erasure is still in progress
-	Blocks               // blocks rows from before the erasure, and rows without a time
-	Dated                // blocks only rows from before the erasure
-	Lifted               // blocks nothing; kept so that an older backup cannot undo the lift
+	Ordered State = iota // the erasure is still in progress; blocks all rows of the owner
+	Blocks               // blocks the owner's undated rows and rows dated before the erasure
+	Dated                // blocks only the owner's rows that are dated before the erasure
+	// Lifted blocks no rows. The tombstone is still kept, so that restoring an older backup does
+	// not block the owner again.
+	Lifted
 )
 
 // Tombstone records that a row owner was erased.
 type Tombstone struct {
 	State  State
-	Erased int64  // when the erasure was ordered
-	Until  int64  // rows up to this time count as being from before the erasure
-	Orders uint64 // number of erasures of this owner; only a new erasure lowers State
+	Erased int64 // when the erasure was ordered
+	// Until is the latest timestamp at which a row is treated as dating from before the erasure.
+	Until int64
+	// Orders is the number of times that this owner has been erased. A tombstone returns to a
+	// stricter State only through a new erasure, which increments Orders.
+	Orders uint64
 }
 
-// UntilZoneless returns the equivalent of Until for row times that have no time zone.
+// UntilZoneless returns the value to use instead of Until for a row whose timestamp has no time
+// zone. Such a timestamp may be a local time, which can be up to 14 hours ahead of UTC.
 func (t Tombstone) UntilZoneless() int64 { return max(t.Until, t.Erased+eastmost) }
 
 // blocks reports whether t blocks a row of its owner, given the row's time and how reliable that
@@ -50,15 +56,17 @@ func (t Tombstone) blocks(at int64, timing Timing) bool {
 
 type (
 	secret [32]byte
-	mark   [16]byte // HMAC of an owner's hash, keyed with a secret
+	mark   [16]byte // identifies a row owner: the HMAC of the hash of the owner's id
 )
 
-// Tombstones holds all tombstones of a node, indexed by HMAC secret and then by the HMAC of the
-// owner. A node has its own secret, plus the secrets of any backups that it restored. Methods
-// return modified copies, so readers need no lock.
+// Tombstones holds all tombstones of a node. Each row owner is identified by an HMAC of their
+// hashed id. The outer map key is the HMAC secret, and the inner key is the HMAC. There can be
+// several secrets: the node's own, and those of any backups that it restored. Methods return
+// modified copies, so readers need no lock.
 type Tombstones map[secret]map[mark]Tombstone
 
-// marker computes the HMACs of owners with one secret. It is not safe for concurrent use.
+// marker computes the HMACs that identify row owners in Tombstones, using one secret. It is not
+// safe for concurrent use.
 type marker struct {
 	mac hash.Hash
 	buf [sha256.Size]byte
@@ -102,8 +110,8 @@ func (ts Tombstones) Find(who Person) (found Tombstone, ok bool) {
 }
 
 // Order starts an erasure. It returns a copy of ts in which the given person has a tombstone in the
-// state Ordered. The latest argument is the latest time of that person's rows. The random argument
-// must be 32 random bytes, which become the HMAC secret if ts has none yet.
+// state Ordered. The latest argument is the latest timestamp of that person's rows. The random
+// argument must be 32 random bytes, which become the HMAC secret if ts has no secret yet.
 func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombstones {
 	next := ts.clone()
 	if len(next) == 0 {
@@ -120,8 +128,9 @@ func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombsto
 	return next
 }
 
-// Lift returns a copy of ts in which the owner's tombstones are relaxed to the given state, Dated
-// or Lifted. Tombstones of unfinished erasures are not changed.
+// Lift allows rows of an erased person to be imported again. It returns a copy of ts in which that
+// person's tombstones are relaxed to the given state, which must be Dated or Lifted. Tombstones of
+// unfinished erasures are not changed.
 func (ts Tombstones) Lift(who Person, to State) Tombstones {
 	next := ts.clone()
 	for s, stones := range next {
@@ -155,8 +164,9 @@ func (ts Tombstones) Orders() Tombstones {
 	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.State == Ordered })
 }
 
-// Finish returns a copy of ts in which the given erasures (a result of Orders) are marked as
-// complete. An erasure that has been ordered again in the meantime stays unfinished.
+// Finish returns a copy of ts in which the given erasures are marked as complete. The argument must
+// be an earlier result of Orders. If a person has been erased again since that call, their new
+// erasure stays unfinished.
 func (ts Tombstones) Finish(orders Tombstones) Tombstones {
 	next := ts.clone()
 	for s, stones := range orders {
@@ -184,9 +194,9 @@ func (ts Tombstones) Merge(backup Tombstones) Tombstones {
 	return next
 }
 
-// NotAppliedTo returns the tombstones in ts that still have to be applied to the rows of a backup.
-// The argument holds the backup's own tombstones. The result covers the erasures that were
-// unfinished, or not yet ordered, when the backup was made.
+// NotAppliedTo returns the tombstones in ts whose rows a backup may still contain. The argument
+// holds the tombstones that were saved in the backup. The result covers each erasure that was
+// unfinished, or had not been ordered yet, when the backup was made.
 func (ts Tombstones) NotAppliedTo(backup Tombstones) Tombstones {
 	return ts.where(func(s secret, m mark, t Tombstone) bool {
 		then := backup[s][m]

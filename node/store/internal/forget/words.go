@@ -14,16 +14,21 @@ type Words struct {
 	unused int
 }
 
-// list is a column that has vocabulary entries which may be removed.
+// list tracks which entries of one column's vocabulary (its categories or listed ids) are in use.
 type list struct {
 	column int
-	first  float64 // stored value of the first entry
-	places []int   // positions in a row of the column and of histories built from it
-	used   []bool  // by entry; true if it occurs in a row or must be kept
+	// first is the number that represents the first vocabulary entry in a row. It is 1 for an id
+	// column and 0 otherwise.
+	first float64
+	// places holds the indexes within a row at which the vocabulary's entries can occur. They cover
+	// the column itself and any history columns built from it.
+	places []int
+	// used[i] is true if vocabulary entry i occurs in a row, or must be kept even if it is unused.
+	used []bool
 }
 
-// WordsBeyond starts a search for unused vocabulary entries of s. The kept argument is a schema
-// with the same columns, whose entries are never removed.
+// WordsBeyond starts a search for the vocabulary entries of s that no row uses. The kept argument
+// is a schema with the same columns as s. Entries that it lists are never treated as unused.
 func WordsBeyond(s, kept *schemas.Schema) *Words {
 	w := &Words{schema: s}
 	for k, c := range s.Columns {
@@ -74,7 +79,8 @@ func (w *Words) Note(row schemas.Row) {
 func (w *Words) AllUsed() bool { return w.unused == 0 }
 
 // Blanked returns a copy of the schema in which each unused vocabulary entry is replaced with a
-// placeholder. The other entries keep their numbers.
+// placeholder. Stored rows refer to entries by index, so the other entries must keep their
+// positions.
 func (w *Words) Blanked() *schemas.Schema {
 	out := *w.schema
 	out.Columns = slices.Clone(out.Columns)
@@ -86,7 +92,9 @@ func (w *Words) Blanked() *schemas.Schema {
 }
 
 func (l *list) blanked(words []string) []string {
-	taken := map[string]bool{} // placeholders must be unique within a list
+	// Collect the placeholders that are already in the vocabulary, because each new placeholder
+	// must be unique.
+	taken := map[string]bool{}
 	for _, word := range words {
 		if schemas.IsPlaceholder(word) {
 			taken[word] = true

@@ -9,24 +9,28 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// absentSets assigns a number to each set of columns that incoming rows lack, so that a replaced
-// row can keep its stored values in those columns. A CSV file has one such set, while each JSON
-// object may have its own. Number 0 is the empty set.
+// absentSets records which columns each incoming row lacks. When an incoming row replaces a stored
+// row, the stored values of those columns are kept. Each distinct set of absent columns gets a
+// number, and 0 means that no column is absent. All rows of a CSV file have the same set, while
+// each JSON object may have its own.
 type absentSets struct {
 	shape   *engine.Shape
 	schema  *schemas.Schema
 	numbers map[string]uint16
-	sets    [][][2]int // indexed by number-1: offset and width of each column in a row
-	name    []byte     // name and row are scratch buffers
-	row     schemas.Row
+	// sets[n-1] describes the absent columns of set number n. Each element is a column's offset and
+	// width within a row.
+	sets [][][2]int
+	name []byte // name and row are scratch buffers
+	row  schemas.Row
 }
 
-// maxAbsentSets limits the number of sets, and thereby memory use. Once the limit is reached,
-// further rows share the last set, which contains all columns. Such a row keeps the stored value
-// wherever its own value is missing.
+// maxAbsentSets limits the number of distinct sets of absent columns, to bound memory use. The last
+// set contains all columns, and is used for every new combination after the limit is reached. A row
+// with that set keeps the stored value wherever its own value is missing.
 const maxAbsentSets = 1024
 
-// number returns the number of a set of columns, assigning a new number if necessary.
+// number returns the number that identifies the given set of absent columns. It assigns a new
+// number if the set has not been seen before.
 func (a *absentSets) number(columns []int) uint16 {
 	if len(columns) == 0 {
 		return 0
@@ -55,8 +59,8 @@ func (a *absentSets) number(columns []int) uint16 {
 	return uint16(len(a.sets))
 }
 
-// without returns a stored row with the columns of a set cleared, as if they were absent. The
-// result is valid until the next call.
+// without returns a stored row as it would be if it lacked the same columns as an incoming row. The
+// number argument identifies that set of columns. The result is valid until the next call.
 func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 	if number == 0 {
 		return stored
@@ -68,7 +72,8 @@ func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 	return a.row
 }
 
-// fill copies the stored values of the absent columns into an incoming row.
+// fill completes an incoming row that replaces a stored row. It copies the stored value of each
+// column that the incoming row lacks. The number argument identifies that set of columns.
 func (a *absentSets) fill(number uint16, row, stored schemas.Row) {
 	if number == 0 {
 		return

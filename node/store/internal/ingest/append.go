@@ -30,20 +30,24 @@ type Appended struct {
 	Replaced  int `json:"replaced"`
 	Unchanged int `json:"unchanged"` // rows that the table already had
 	// Already is true if the batch was stored earlier, so that this call was a retry.
-	Already bool             `json:"already"`
-	Skipped validate.Skipped `json:"skipped"` // skipped bad rows, and validation warnings
+	Already bool `json:"already"`
+	// invalid rows that were skipped, and validation warnings
+	Skipped validate.Skipped `json:"skipped"`
 
 	Expired int `json:"expired,omitempty"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked,omitempty"` // rows skipped because their row owner was erased
 
-	Grown growth.Grown `json:"grown,omitempty"` // how the rows extended the schema (see Schema.Grow)
+	// Grown describes the categories and ranges that the rows added to the schema (see
+	// Schema.Grow).
+	Grown growth.Grown `json:"grown,omitempty"`
 
 	// Before holds the old values of the replaced rows. After holds the new values of the replaced
 	// and added rows.
 	Before, After []schemas.Row `json:"-"`
 	// From and To are the store's Revision before and after the batch.
-	From, To uint64          `json:"-"`
-	Schema   *schemas.Schema `json:"-"` // schema of Before and After
+	From, To uint64 `json:"-"`
+	// Schema is the schema of the rows in the Before and After fields.
+	Schema *schemas.Schema `json:"-"`
 }
 
 // ErrTokenReused is returned by Append if the idempotency token was already used for different
@@ -71,7 +75,9 @@ func (im *Importer) Append(
 	if err == nil {
 		if err = b.store(ctx, im); err != nil && !errors.Is(err, ErrRepeatedKey) &&
 			!errors.Is(err, ErrTokenReused) {
-			err = usererr.WithKind(err, engine.ErrNotStored) // a storage failure, not invalid rows
+			// The rows were valid but could not be stored. Mark the error so that callers can tell
+			// it from invalid input.
+			err = usererr.WithKind(err, engine.ErrNotStored)
 		}
 	}
 	if err != nil {
@@ -88,18 +94,29 @@ type batchWriter struct {
 	src     *Source
 	token   string
 	shares  engine.Shares
-	growth  *growth.Growth // provides the rows' schema until the admit method runs
-	digest  string
-	rows    []schemas.Row
-	lines   []int
-	absent  [][]int // per row, the absent columns
+	// growth tracks the categories and ranges that the batch would add to the schema. Its extended
+	// schema describes the rows until the admit method updates the transaction's schema.
+	growth *growth.Growth
+	digest string
+	rows   []schemas.Row
+	lines  []int
+	absent [][]int // for each row, the indexes of the columns that the input lacks
 
-	timings     []forget.Timing // per row, in input order, before admit filters the rows
-	numbers     []int           // per admitted row, its 1-based position in the input
-	firstStored int64           // when the batch was first stored, if Already is set
-	arrived     int64           // lower bound on the stored arrival times of the batch's rows
+	// timings holds the reliability of each input row's timestamp. Unlike the rows field, it still
+	// includes the rows that the admit method drops.
+	timings []forget.Timing
+	// numbers holds the position in the input, counting from 1, of each row that the admit method
+	// keeps.
+	numbers []int
+	// firstStored is the Unix time at which the batch was first stored. It is meaningful only if
+	// this call is a retry (Already is true).
+	firstStored int64
+	// arrived is the Unix time at which the transaction started. No row that this call adds has an
+	// earlier arrival time.
+	arrived int64
 
-	corrects bool // the batch corrected numbers that had a validation warning
+	// corrects is true if the batch corrects stored numbers that had caused a validation warning.
+	corrects bool
 }
 
 // read parses the rows before the transaction starts, so that a slow sender does not block other
@@ -192,12 +209,14 @@ func (b *batchWriter) store(ctx context.Context, im *Importer) error {
 	return tx.Commit()
 }
 
-// tokenLife is how long the idempotency token of a batch is kept in the token index. That index
-// reuses keyindex.Entry, whose Place field then holds part of the batch's digest.
+// tokenLife is how long a batch's idempotency token is remembered. The tokens are stored in an
+// index of keyindex.Entry values. In that index, the Place field holds part of the batch's digest
+// instead of a block number.
 const tokenLife = 7 * 24 * time.Hour
 
-// openTokens returns the index of idempotency tokens, or nil if the batch does not need it. It sets
-// Already if the batch was stored before.
+// openTokens opens the index of idempotency tokens, and sets b.Already if the batch was stored
+// before. It returns nil if the batch has no token and the table has a key, because such a batch
+// does not need the index.
 func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
 	if b.token == "" && tx.Schema().Keyed() {
 		return nil, nil
@@ -216,8 +235,9 @@ func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
 	return seen, err
 }
 
-// entry returns the batch's entry in the token index. The key includes the import's ID, so that
-// batches can be sent again after their import is deleted.
+// entry returns the batch's entry in the index of idempotency tokens. The entry's key includes the
+// id of the batch's import. If that import is deleted, the same batch is therefore accepted again
+// instead of being skipped as a retry.
 func (b *batchWriter) entry(tx *table.Tx) keyindex.Entry {
 	id := ""
 	if r := b.findImport(tx); r != nil {
@@ -256,7 +276,7 @@ func (b *batchWriter) addAll(tx *table.Tx) error {
 	return nil
 }
 
-// part returns the split of admitted row n, for a table without a key.
+// part returns the split of b.rows[n]. It is used only for tables without a key.
 func (b *batchWriter) part(n int) engine.Part {
 	return engine.PartOfRow(b.shares, b.digest+b.token, b.numbers[n])
 }
@@ -265,7 +285,9 @@ func (b *batchWriter) part(n int) engine.Part {
 func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
 	u := newUpsert(tx, b.src)
 	defer u.close()
-	u.onlyAdds = b.Already // on a retry, do not overwrite changes made by later batches
+	// If the batch is a retry, only add missing rows. Replacing rows could overwrite changes that
+	// later batches made.
+	u.onlyAdds = b.Already
 	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
 	u.replaced = func(before, after schemas.Row, wasHidden bool) {
 		b.After = append(b.After, after)

@@ -15,10 +15,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// backfillKeys assigns keys to stored rows that have none, by matching them with incoming rows that
-// have equal values. If several stored rows match the same incoming row, the extra copies remain
-// without a key, and backfillKeys returns their number. The absent argument lists the columns that
-// the file lacks.
+// backfillKeys handles rows that were stored before the table had a key. It matches each such row
+// with an incoming row that has equal values, and gives it that row's key. If several stored rows
+// match the same incoming row, only one gets the key, and backfillKeys returns the number of extra
+// copies. The absent argument lists the columns that the file lacks.
 func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
 	var blocks []*engine.Block
 	feedback := u.tx.Base().Feedback()
@@ -52,8 +52,8 @@ func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int,
 	return copies, err
 }
 
-// fewerNames orders results of missingIdentifiers by the number of missing columns, so that rows
-// that have a row owner are matched first.
+// fewerNames compares two lists of missing columns from missingIdentifiers, and sorts the shorter
+// list first. Stored rows that have a row owner are therefore matched before rows that lack one.
 func fewerNames(a, b string) int {
 	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
@@ -88,8 +88,9 @@ func namedIn(names string) func(*schemas.Column) bool {
 	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
-// backfillKeysOf does the work of backfillKeys for the stored rows that lack the named columns. It
-// skips an import if the matches between its rows and the incoming rows could be coincidental.
+// backfillKeysOf does the work of backfillKeys for one group of stored rows: those that lack
+// exactly the named key and owner columns. It leaves an import unchanged if its rows might equal
+// the incoming rows only by coincidence.
 func (u *upsert) backfillKeysOf(
 	ctx context.Context, blocks []*engine.Block, names string, absent []string,
 	counts table.Predicate,
@@ -107,7 +108,9 @@ func (u *upsert) backfillKeysOf(
 	for k := range every {
 		every[k] = k
 	}
-	keep := u.absent.number(every) // the rows are the same, so keep every stored value
+	// Each incoming row is the same as the stored row that it matched. Treat all of its columns as
+	// absent, so that it keeps the stored value wherever it has none of its own.
+	keep := u.absent.number(every)
 	err = pairs.Each(func(r *sorter.Record) error {
 		u.setMatched(int(r[1]))
 		u.counts.recognised++

@@ -19,11 +19,12 @@ import (
 
 // An erasure cannot find a row that does not record its row owner (the customer). There are two
 // remedies: a later import fills in (backfills) the missing owners, and the node owner destroys the
-// rows that still have none. This file implements the backfill for tables without a key; in tables
-// with a key, the upsert does it.
+// rows that still have no owner. This file implements the backfill for tables without a key. In
+// tables with a key, the upsert fills in the owners when it replaces the rows.
 
-// mayGainOwners reports whether importing the same file as the import r again could backfill
-// missing row owners.
+// mayGainOwners reports whether importing the file of import r a second time could fill in missing
+// row owners. This is possible if the schema has changed since r was imported, and some rows of r
+// lack an owner.
 func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -40,7 +41,7 @@ func importHasRow(sn *engine.Snapshot, id string, such table.Predicate) bool {
 	var rows engine.Rows
 	for _, b := range sn.State().Blocks {
 		if b.ImportID != id || sn.ReadBlock(b, &rows) != nil {
-			continue // damaged blocks are reported elsewhere
+			continue // Skip other imports' blocks and unreadable blocks. Damage is reported elsewhere.
 		}
 		for i := range rows.Len() {
 			if such(rows.Row(i), &rows.Meta[i]) {
@@ -51,13 +52,15 @@ func importHasRow(sn *engine.Snapshot, id string, such table.Predicate) bool {
 	return false
 }
 
-// ownerBackfill copies row owners from a file to stored rows with equal values. The stored rows
-// keep their import, split and arrival time. Rows that differ only in their owner are
-// interchangeable, so any pairing is correct.
+// ownerBackfill fills in the missing row owners of stored rows. It copies each owner from a row of
+// the imported file whose other values are equal. The stored rows keep their import, split and
+// arrival time. If several rows differ only in their owner, it does not matter which stored row
+// gets which owner.
 type ownerBackfill struct {
 	tx   *table.Tx
 	file *stagedRows
-	// old is the earlier import of the same file. If it is not nil, only that import is compared.
+	// old is the earlier import of the same file, or nil if there is none. If it is set, the file
+	// is compared only with the rows of that import.
 	old    *engine.ImportRecord
 	owners forget.Owners
 	absent []string // the columns that the file lacks
@@ -69,8 +72,8 @@ func (f *fileWriter) newOwnerBackfill(old *engine.ImportRecord, absent []string)
 		absent: absent, paired: bitset{}}
 }
 
-// run performs the backfill and returns the number of stored rows that it matched with rows of the
-// file.
+// run fills in the missing row owners. It returns the number of stored rows that it matched with
+// rows of the file.
 func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	if len(n.owners) == 0 {
 		return 0, nil
@@ -79,8 +82,10 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 		func(b *engine.Block) bool { return n.old != nil && b.ImportID != n.old.ID })
 	lacks, kinds := missingIdentifiers(n.tx.Schema()), map[string]bool{}
 	err = n.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
-		// A stored row that lacks no owner is matched only if it came from the same file. If it
-		// matches a row of another file, the overlap check reports that.
+		// Collect the combinations of missing key and owner columns that occur in the stored rows.
+		// Rows with no such column missing are included only when the same file is imported again.
+		// If they equal rows of a different file, the check for overlapping files reports that
+		// instead.
 		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) &&
 			!kinds[string(names)] {
 			kinds[string(names)] = true
@@ -103,9 +108,9 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	return recognised, nil
 }
 
-// pair backfills the owners of the stored rows that lack the named columns, and returns the number
-// of matched rows. It skips an import if the matches between its rows and the file could be
-// coincidental. Unless the same file was imported before, it returns 0 if no row gains an owner.
+// pair fills in the owners of the stored rows that lack the named columns. It leaves an import
+// unchanged if its rows might equal the file's rows only by coincidence. It returns the number of
+// matched rows, or 0 if no row gains an owner.
 func (n *ownerBackfill) pair(
 	ctx context.Context, blocks []*engine.Block, names string, counts table.Predicate,
 ) (int, error) {
@@ -133,7 +138,8 @@ func (n *ownerBackfill) pair(
 	return pairs.Len(), n.write(ctx, gains)
 }
 
-// collect lists the owners to backfill in the gains sorter. Each record holds the stored row, the
+// collect determines the owner values to copy from the file to the matched stored rows. It adds one
+// record per value to the gains argument. Each record holds the location of the stored row, the
 // offset of the owner column within that row, and the owner's value.
 func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
 	var places []int
@@ -153,8 +159,8 @@ func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorte
 	})
 }
 
-// write stores the owners that collect has listed in the gains sorter, which must not be empty. It
-// rewrites each block once.
+// write copies owner values into the stored rows, and rewrites each affected block once. The gains
+// argument holds the values that collect produced, and must not be empty.
 func (n *ownerBackfill) write(ctx context.Context, gains *sorter.Sorter) error {
 	var rows engine.Rows
 	err := gains.Each(func(r *sorter.Record) (err error) {

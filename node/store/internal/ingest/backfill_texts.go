@@ -15,12 +15,14 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rows stored before a column started keeping raw text contain only hashes, which a text encoder
-// cannot read. Importing the rows again backfills the text. In a table with a key, upsert does
-// this.
+// A text column can store either hashes or raw text. Rows that were stored before the column
+// switched to raw text contain only hashes, which a text encoder cannot read. Importing those rows
+// again fills in (backfills) the text. In a table with a key, the upsert does this when it replaces
+// the rows.
 
-// hashedTextsValue is the name under which the table stores a list of text columns. These columns
-// started keeping raw text when the table already had rows.
+// hashedTextsValue is the name of a stored value that lists text columns. Each listed column
+// switched from hashes to raw text when the table already had rows, so older rows may lack the
+// text.
 const hashedTextsValue = "hashed texts"
 
 // hashedColumns lists the text columns in which older rows may have only hashes.
@@ -55,7 +57,9 @@ func hashedColumnsOf(
 	return all
 }
 
-// noteHashedColumns records the columns that start keeping raw text in the new schema (next).
+// noteHashedColumns is called when the schema changes. It stores the names of the text columns that
+// switch from hashes to raw text in the new schema (next), because the existing rows have only
+// hashes in those columns.
 func noteHashedColumns(tx *table.Tx, next *schemas.Schema) error {
 	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(hashedTextsValue)
@@ -86,8 +90,9 @@ func (c *hashedColumn) lacks(row schemas.Row) bool {
 	return textvalue.FormOf(row[c.from:c.to]) == textvalue.Hashes
 }
 
-// asHashes converts a row to the form in which it was stored before the columns kept raw text. The
-// result may alias buffer.
+// asHashes returns the row with its raw texts replaced by their hashes. This is the form in which
+// rows were stored before the columns switched to raw text. The result may share memory with
+// buffer.
 func (all hashedColumns) asHashes(row schemas.Row, buffer *schemas.Row) schemas.Row {
 	if len(all) == 0 {
 		return row
@@ -104,7 +109,7 @@ func (all hashedColumns) asHashes(row schemas.Row, buffer *schemas.Row) schemas.
 // hashedCounts caches, per block, the number of rows that have hashes instead of text.
 type hashedCounts struct {
 	mu    sync.Mutex
-	known map[string]int // keyed by the block's version tag
+	known map[string]int // row counts, keyed by Block.VersionTag
 }
 
 // HashedRows returns the number of rows that have only hashes in a column that now keeps raw text,
@@ -142,8 +147,8 @@ func (im *Importer) HashedRows() (n int, columns []string) {
 	return n, columns
 }
 
-// mayGainTexts reports whether importing the same file as the import r again could backfill missing
-// text.
+// mayGainTexts reports whether importing the file of import r a second time could fill in raw text.
+// This is possible if some rows of r have only hashes in a column that now stores raw text.
 func (im *Importer) mayGainTexts(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -151,13 +156,14 @@ func (im *Importer) mayGainTexts(r *engine.Import) bool {
 	return len(hashed) > 0 && importHasRow(sn, r.ID, hashed.lack)
 }
 
-// backfillTexts copies raw text from the file to stored rows with the same hashes and values. The
-// stored rows keep their import, split and arrival time. It adds the matched rows of the file to
-// the paired set, and returns their number.
+// backfillTexts fills in the raw text of stored rows that have only hashes. It copies each text
+// from a row of the file that has the same hashes and other values. The stored rows keep their
+// import, split and arrival time. It adds the file's matched rows to the paired argument, and
+// returns their number.
 //
-// If an earlier import of the same file (old) is given, only that import is compared. Otherwise an
-// import is backfilled only if there is strong evidence that it has the same rows, because a new
-// row that is mistaken for a stored one would be lost.
+// If the same file was imported before (old), the file is compared only with that import. Otherwise
+// an import's rows are filled in only if there is strong evidence that the file contains the same
+// rows. A new row that is mistaken for a stored row would be lost.
 func (f *fileWriter) backfillTexts(
 	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
 ) (int, error) {

@@ -13,14 +13,14 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// blockedRows holds the rows of a file that tombstones exclude. The table may contain copies of
-// these rows that were stored before it had an owner column, so that the erasure could not find
-// them. A blocked row is never stored and cannot backfill its copy's owner, so the import destroys
-// the copy instead.
+// blockedRows holds the rows of a file that are not imported because their owner was erased. The
+// table may still contain copies of these rows from before it had an owner column, which the
+// erasure could not find. A blocked row is never stored, so it cannot fill in the owner of its
+// copy. The import destroys the copy instead.
 //
-// Only a stored row without a row owner can be a copy. If it has a key, it is a copy if a blocked
-// row has the same key. If it has no key, it is a copy if it has the values of a blocked row and
-// belongs to one of these imports:
+// Only a stored row without a row owner can be a copy. A stored row with a key is a copy if a
+// blocked row has the same key. A stored row without a key is a copy if it has the values of a
+// blocked row and belongs to one of these imports:
 //
 //   - an import of the same file, or
 //   - an import that overlaps the file and has no owners at all.
@@ -29,7 +29,9 @@ import (
 type blockedRows struct {
 	tx   *table.Tx
 	keys map[keyindex.Key]bool
-	rows stagedRows // staged but never committed; rows.to is nil until the first row
+	// rows holds the blocked rows in a temporary import, which is never committed. rows.to is nil
+	// until the first row is blocked.
+	rows stagedRows
 
 	// The compare method sets these fields:
 	//
@@ -42,7 +44,8 @@ type blockedRows struct {
 	kinds  map[string]bool
 }
 
-// noteBlocked records a row that a tombstone has excluded.
+// noteBlocked records a row that is not imported because its owner was erased, so that stored
+// copies of the row can be found and destroyed.
 func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	b := &f.blocked
 	if b.rows.to == nil {
@@ -54,17 +57,21 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 			b.keys[key] = true
 		}
 	}
-	if f.baseSchema.Check(row) != nil { // the row has a new value, so no stored row can equal it
+	// If the row does not fit the table's existing schema, it has a value that the table has never
+	// stored. No stored row can equal it, so there is nothing to compare.
+	if f.baseSchema.Check(row) != nil {
 		return nil
 	}
 	return b.rows.add(row, engine.Held)
 }
 
-// compare finds the blocked rows that may have a stored copy without a key. It must run before the
-// admitted rows are merged, because detecting an overlap needs the whole file. Admitted rows are
-// matched first, so that a blocked row is never matched with an equal row of an anonymous customer.
-// The old argument is the earlier import of the same file content, or nil. The transaction must
-// hold the lock.
+// compare finds the blocked rows that may have a copy among the stored rows without a key. The
+// admitted argument holds the file's other rows, which will be imported. The old argument is the
+// earlier import of the same file content, or nil. The transaction must hold the edit lock.
+//
+// compare must run before the admitted rows are merged into the table, because it needs the whole
+// file to detect an overlap with an earlier import. It matches the admitted rows first, so that a
+// blocked row is never matched with an equal row of an anonymous customer.
 func (b *blockedRows) compare(
 	ctx context.Context, admitted *stagedRows, old *engine.ImportRecord, absent []string,
 ) error {
@@ -92,7 +99,9 @@ func (b *blockedRows) compare(
 			return m.Hidden&table.HiddenErased == 0
 		},
 		skips: func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
-		trusts: func(v overlap.Verdict) bool { // same criteria as in the backfills
+		// Accept the matches with an import only if they are unlikely to be coincidental. The
+		// criteria are the same as for filling in missing keys and owners.
+		trusts: func(v overlap.Verdict) bool {
 			return sameFile || v.Overlaps ||
 				v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
 		}}
@@ -111,15 +120,18 @@ func (b *blockedRows) compare(
 }
 
 // findKinds examines the stored rows that have neither a key nor an owner, and so can be identified
-// only by their values. It records in b.kinds which columns they lack. It returns the set of
-// imports in which at least one row has all its owners.
+// only by their values. It records each combination of key and owner columns that those rows lack
+// in b.kinds. It returns the ids of the imports that have at least one row with all owner columns
+// filled in.
 func (b *blockedRows) findKinds(
 	ctx context.Context, blocks []*engine.Block,
 ) (map[string]bool, error) {
 	kindOf, owners := unidentified(b.tx.Schema()), forget.OwnersOf(b.tx.Schema())
 	owned := map[string]bool{}
 	b.kinds = map[string]bool{}
-	pass := b.tx.NewPass(ctx) // damaged blocks are reported separately and do not fail the import
+	// This pass over the rows skips damaged blocks. They are reported separately, and do not make
+	// the import fail.
+	pass := b.tx.NewPass(ctx)
 	return owned, pass.EachBlock(blocks, func(one *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {
 			if !owners.Lacks(rows.Row(i)) {
@@ -145,8 +157,9 @@ func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	}
 }
 
-// destroyCopies discards the blocked rows and marks their stored copies for destruction at commit.
-// It returns the number of copies. Call it after compare and the merge.
+// destroyCopies finds the stored copies of the blocked rows, and arranges for the commit to destroy
+// them. It discards the blocked rows themselves, and returns the number of copies. Call it after
+// compare, and after the file's other rows have been merged into the table.
 func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, error) {
 	if b.rows.to == nil {
 		return 0, nil
@@ -174,8 +187,9 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 	return found, b.tx.PruneVocabulary(ctx)
 }
 
-// equalRows matches blocked rows with stored rows that still have no owner after the merge. It
-// returns the stored rows, each encoded as place<<16|index.
+// equalRows returns the stored rows that equal a blocked row and still have no owner after the
+// file's other rows have been merged. Each row is encoded as Block.Place<<16 | index within the
+// block.
 func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, error) {
 	copies, kindOf := bitset{}, unidentified(b.tx.Schema())
 	if len(b.stored) == 0 {
@@ -203,8 +217,9 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 	return copies, nil
 }
 
-// hideCopies marks stored rows as erased, and returns their number. It marks the rows in the given
-// set (from equalRows), and the rows that have the key of a blocked row but no owner.
+// hideCopies marks the stored copies of blocked rows as erased, and returns their number. A row is
+// a copy if it is in the given result of equalRows. A row without an owner is also a copy if it has
+// the same key as a blocked row.
 func (b *blockedRows) hideCopies(pass *table.RowPass, equal bitset) (found int, err error) {
 	owners, keys := forget.OwnersOf(b.tx.Schema()), schemas.NewKeys(b.tx.Schema())
 	hasBlockedKey := func(row schemas.Row) bool {
@@ -230,8 +245,9 @@ func (b *blockedRows) hideCopies(pass *table.RowPass, equal bitset) (found int, 
 	return found, err
 }
 
-// commitBlocked finishes the import of a file from which no row was admitted. It returns the number
-// of stored copies of blocked rows that it destroyed.
+// commitBlocked finishes the import of a file that has no rows to store. If some of the file's rows
+// were blocked because their owner was erased, it destroys any stored copies of those rows. It
+// returns the number of destroyed copies.
 func (f *fileWriter) commitBlocked(
 	ctx context.Context, digest string, absent []string,
 ) (int, error) {
@@ -242,7 +258,9 @@ func (f *fileWriter) commitBlocked(
 	if err := f.tx.Lock(ctx); err != nil {
 		return 0, err
 	}
-	f.tx.UseSchema(f.tx.Base().Schema) // blocked rows must not extend the schema
+	// Go back to the table's stored schema, because blocked rows must not add categories or ranges
+	// to it.
+	f.tx.UseSchema(f.tx.Base().Schema)
 	f.tx.DropImport(f.file.to.Import.ID)
 	old := importOfFile(f.tx.Base(), digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, absent); err != nil {

@@ -15,9 +15,10 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// readSettings returns digests of the source's format options and sheet name. Identical files yield
-// identical rows only if they are parsed with the same options, so a known file with different
-// options is read again and compared with the rows of its earlier import.
+// readSettings returns digests of the source's format options and sheet name. The same file can
+// produce different rows if it is parsed with different options. If a file is imported again and
+// these digests differ, it is therefore read again and compared with the rows of its earlier
+// import.
 
 func (src *Source) readSettings() (w engine.ReadSettings) {
 	short := func(v any) string {
@@ -25,7 +26,9 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 		return fmt.Sprintf("%x", sum[:6])
 	}
 	how := &src.CSV
-	if src.Unrelated { // the node owner did not choose these options
+	// If the rows are not in the format of the table's usual files, the node owner did not choose
+	// their format options, so no options are recorded.
+	if src.Unrelated {
 		return w
 	}
 	all := [...]string{how.Numbers, "", "", how.Dates, how.Zone, how.Missing, how.Positive,
@@ -48,8 +51,9 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 	return w
 }
 
-// hasNewSettings reports whether the source has explicit format options that differ from those of
-// an earlier import of the same file content (old).
+// hasNewSettings reports whether a file is being imported again with different format options. It
+// compares the source's options with those of the earlier import (old). It returns false if the
+// source specifies no options.
 func (src *Source) hasNewSettings(old *engine.ImportRecord) bool {
 	settings := src.readSettings().Settings
 	return settings != "" && settings != old.Settings
@@ -76,21 +80,23 @@ func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import
 	return nil
 }
 
-// missesRowsOf reports whether the earlier import (old) must have rows that the file lacks. The
-// found argument is the number of the file's rows that match that import. The file's expired and
-// blocked rows are assumed to match too.
+// missesRowsOf reports whether the earlier import (old) certainly has rows that are not in the
+// file. The found argument is the number of the file's rows that match that import. The file's rows
+// that were skipped as expired or erased are assumed to match too.
 func (f *fileWriter) missesRowsOf(old *engine.ImportRecord, found int) bool {
 	return found+f.gate.Expired+f.gate.Blocked < old.Rows
 }
 
-// equalRows matches the rows of a file without keys with equal rows of an earlier import (old). It
-// returns the file's row numbers of the matched rows.
+// equalRows compares a file with an earlier import (old) by the values of their rows, without using
+// keys. It returns the numbers of the file's rows that have an equal row in that import.
 func (f *fileWriter) equalRows(
 	ctx context.Context, file rowSource, old *engine.ImportRecord, absent []string,
 ) (pairs bitset, v overlap.Verdict, err error) {
 	tx := f.tx
 	blocks := tx.Base().BlocksOf(old.ID)
-	filled := make([]bool, tx.Shape().Width()) // the table may have gained columns since that import
+	// The table may have gained columns since the earlier import. Find the columns in which that
+	// import has values, so that only those columns are compared.
+	filled := make([]bool, tx.Shape().Width())
 	err = tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
 		for at, x := range rows.Row(i) {
 			filled[at] = filled[at] || !math.IsNaN(x)
@@ -119,9 +125,9 @@ func (f *fileWriter) equalRows(
 	return pairs, v, nil
 }
 
-// checkReimportedRows returns an error if a file was already imported, and new format options now
-// produce different rows from it. Without a key, those rows cannot replace the stored ones. The
-// earlier import (old) may be nil.
+// checkReimportedRows is used when a file is imported again into a table without a key. It returns
+// an error if new format options produce different rows from the file, because the new rows cannot
+// replace the stored ones without a key. The earlier import (old) may be nil.
 func (f *fileWriter) checkReimportedRows(
 	ctx context.Context, old *engine.ImportRecord, read validate.Skipped,
 ) error {
@@ -139,9 +145,10 @@ func (f *fileWriter) checkReimportedRows(
 const noKeyToReplace = "different rows, which cannot replace the stored rows because the table " +
 	"has no key"
 
-// checkReimportedKeys returns an error if a file was already imported, and new format options now
-// produce different keys from it. The options may be explicit or saved by the table. With different
-// keys, the file's rows would be added instead of replacing the rows that they should correct.
+// checkReimportedKeys is used when a file is imported again into a table with a key. It returns an
+// error if new format options produce different keys from the file. The file's rows would then be
+// added a second time, instead of replacing the stored rows. The new options may have been given
+// explicitly or saved by the table.
 func (f *fileWriter) checkReimportedKeys(old *engine.ImportRecord, done *Imported) error {
 	if old == nil || !old.ByKey || !f.src.hasNewSettings(old) && !f.keysDependOnFormat() {
 		return nil
