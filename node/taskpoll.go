@@ -14,8 +14,12 @@ import (
 )
 
 const (
-	taskPollDelay    = 250 * time.Millisecond // shorter tasks finish without an extra poll
-	progressInterval = 5 * time.Second        // for long tasks; early reports are more frequent
+	// taskPollDelay is the minimum time that a task runs before the node first reports its
+	// progress. A shorter task needs no extra poll.
+	taskPollDelay = 250 * time.Millisecond
+	// progressInterval is the time between progress reports during a long task. Reports are more
+	// frequent when the task has just started.
+	progressInterval = 5 * time.Second
 )
 
 // pollResult holds a poll request and its reply.
@@ -24,9 +28,9 @@ type pollResult struct {
 	reply *choirv1.PollReply
 }
 
-// work runs a task and reports whether to poll again immediately. If the node has already made that
-// poll while the task was running, the second result (next) holds its request and reply. Otherwise
-// it is nil.
+// work runs a task and reports whether the node should poll for the next task immediately. The node
+// may already have made that poll while the task was running. In that case, the second result
+// (next) holds the poll's request and reply. Otherwise next is nil.
 func (n *Node) work(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
 ) (again bool, next *pollResult) {
@@ -45,7 +49,8 @@ func (n *Node) workWhilePolling(
 	task, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	working, done := context.WithCancel(ctx)
-	progressCtx, stopProgress := context.WithCancel(working) // controls the progress polls
+	// Cancelling progressCtx stops the polls that report the task's progress.
+	progressCtx, stopProgress := context.WithCancel(working)
 	defer stopProgress()
 	nextPollCtx, cancelNextPoll := context.WithCancel(ctx)
 	defer cancelNextPoll()
@@ -74,7 +79,8 @@ func (n *Node) workWhilePolling(
 	}
 	if over {
 		if n.worker.Progress.Of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
-			// wait for the receipt: this update may have closed the round
+			// The round ended while the update was being uploaded, possibly because this update
+			// completed it. Wait for the receipt before stopping the task.
 			_ = pause.For(working, transport.ResponseTimeout)
 		}
 		stop(worker.ErrRoundOver)
@@ -85,7 +91,9 @@ func (n *Node) workWhilePolling(
 			n.deps.Log.Warn("could not deliver the spooled updates", "error", err)
 		}
 	}
-	if nextPollCtx.Err() != nil { // discard the reply; the coordinators will offer the task again
+	// The early poll for the next task was cancelled, so discard any reply to it. If the reply
+	// contained a task, the coordinators will send that task again.
+	if nextPollCtx.Err() != nil {
 		next = nil
 	}
 	return ok || over, next
@@ -99,8 +107,9 @@ type taskPoller struct {
 	unfit    []*choirv1.Unfit
 }
 
-// reportProgress sends progress polls until progressCtx is cancelled or the attempt is over. It
-// reports whether the attempt is over.
+// reportProgress polls the coordinators repeatedly to report the running task's progress. It
+// returns true when a reply shows that the task's attempt has ended, and false when progressCtx is
+// cancelled.
 func (l *taskPoller) reportProgress(ctx, progressCtx context.Context) (over bool) {
 	began, busy := time.Now(), l.node.client.Busy()
 	for wait := taskPollDelay + busy/2; pause.For(progressCtx, wait) == nil && progressCtx.Err() == nil; {
@@ -120,15 +129,15 @@ func (l *taskPoller) reportProgress(ctx, progressCtx context.Context) (over bool
 	return false
 }
 
-// isOver reports whether a reply indicates that the attempt is over. Older coordinators do not set
-// Over, but offer the job's next task instead.
+// isOver reports whether a poll reply shows that the running task's attempt has ended. Older
+// coordinators do not set the Over field. They send a different task of the same job instead.
 func (l *taskPoller) isOver(reply *choirv1.PollReply) bool {
 	next := reply.Task.GetKey()
 	return reply.Over || next != nil && next.Job == l.key.GetJob() && !proto.Equal(next, l.key)
 }
 
-// pollDelay returns the delay before the next poll. It waits a full poll interval after a reply
-// with a task, because an older coordinator would immediately send the same task again.
+// pollDelay returns the delay before the next poll. If the reply contains a task, the delay is a
+// full poll interval. An older coordinator would otherwise send the same task again immediately.
 func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 	if reply.Task != nil {
 		return l.node.cfg.Poll
@@ -136,10 +145,12 @@ func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 	return idleDelay(reply)
 }
 
-// pollForNextTask polls for the next task while an update is being uploaded, until nextPollCtx is
-// cancelled. The last poll may return after the current task has finished. The left argument holds
-// the poll request fields that the current task provides. The second result (over) is true if the
-// update has been counted or can no longer be counted.
+// pollForNextTask polls for the next task while the current task's update is being uploaded.
+// Cancelling nextPollCtx interrupts the poll. The last poll may return after the current task has
+// finished.
+//
+// The left argument holds the fields that the current task adds to the poll request. The second
+// result (over) is true if the round has accepted the update or can no longer accept it.
 func (l *taskPoller) pollForNextTask(
 	ctx, nextPollCtx, working context.Context, left *choirv1.PollRequest,
 ) (next *pollResult, over bool) {
@@ -149,15 +160,19 @@ func (l *taskPoller) pollForNextTask(
 		})
 		switch {
 		case p == nil:
-			_ = pause.For(working, transport.MinBackoff) // the loop condition handles cancellation
-		case p.reply.TakesOnward: // the reply has a task, so the update was counted
+			// The error is ignored, because the loop ends if the context is cancelled.
+			_ = pause.For(working, transport.MinBackoff)
+		// The coordinator has sent the next task, which means that the round accepted the current
+		// update.
+		case p.reply.TakesOnward:
 			return p, true
 		case l.isOver(p.reply):
 			return nil, true
 		case working.Err() != nil:
 			return p, true
 		default:
-			_ = pause.For(working, l.pollDelay(p.reply)) // the loop condition handles cancellation
+			// The error is ignored, because the loop ends if the context is cancelled.
+			_ = pause.For(working, l.pollDelay(p.reply))
 		}
 	}
 	return nil, false

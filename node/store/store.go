@@ -30,7 +30,9 @@ import (
 type Store struct {
 	table    *table.Table
 	importer *ingest.Importer
-	tables   *Tables // the Tables that it belongs to; nil if opened with Open
+	// tables is the collection of tables that this store belongs to. It is nil if the store was
+	// opened on its own with Open.
+	tables *Tables
 }
 
 // Open opens the store in a node's directory, creating it if necessary. The store is encrypted with
@@ -45,7 +47,8 @@ func Open(dir string, dataKey *seal.Box) (*Store, error) {
 	return open(dir, engine.Config{Key: key}, policy, nil)
 }
 
-// open opens the store in dir. tables may be nil.
+// open opens the store in dir. The tables argument is the collection that the store belongs to, or
+// nil for a standalone store.
 func open(dir string, cfg engine.Config, policy *table.Policy, tables *Tables) (*Store, error) {
 	db, err := engine.Open(dir, cfg)
 	if err != nil {
@@ -55,9 +58,9 @@ func open(dir string, cfg engine.Config, policy *table.Policy, tables *Tables) (
 	return &Store{t, ingest.New(t, tables.servedSchemas), tables}, nil
 }
 
-// Close checkpoints the journal, unless a write is in progress, and closes the files. After a fatal
-// database error it leaves the files open, because closing would deadlock on the locks that bbolt
-// still holds.
+// Close moves the changes in the write-ahead journal into the database file, unless a write is in
+// progress, and closes the files. After a fatal database error, Close leaves the files open.
+// Closing them would deadlock on the locks that bbolt still holds.
 func (s *Store) Close() error { return s.table.Close() }
 
 // Ready returns an error if the store has had a fatal database error or the disk is full.

@@ -23,21 +23,23 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// The files of the first table are in the node's directory. Every other table has its own
-// directory, tables/NAME.RANDOM. A path is never reused while the Tables are open, so a call on a
-// dropped table cannot affect the files of a new table.
+// The files of a node's first table are directly in the node's directory. Every other table has its
+// own directory, tables/NAME.RANDOM. A path is never reused while the tables are open. A late call
+// on a dropped table therefore cannot affect the files of a new table.
 const (
 	// TablesDir is the subdirectory of the node's directory that holds every table except the
 	// first.
 	TablesDir = "tables"
-	// encrypted file in TablesDir that names the default table; see Find
-	latestFile  = "latest"
-	droppedFile = FileName + ".dropped" // a table is dropped by giving its file this name
+	// latestFile is an encrypted file in TablesDir. It contains the name of the default table,
+	// which is used when a command names no table; see Tables.Find.
+	latestFile = "latest"
+	// droppedFile is the name that a table's database file is renamed to when the table is dropped.
+	droppedFile = FileName + ".dropped"
 )
 
 // OpenTables opens the tables in a node's directory with the node's data key, and completes
-// interrupted operations. Tables that cannot be opened are reported by List. OpenTables fails if no
-// table can be opened and the cause is not damage.
+// interrupted operations. A table that cannot be opened is reported by Tables.List. OpenTables
+// succeeds if at least one table either opens or is found to be damaged.
 func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
 	return OpenTablesLogged(dir, dataKey, nil)
 }
@@ -60,7 +62,9 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 		return nil, errors.Join(err, t.Close())
 	}
 	t.node().RecoverClock()
-	_ = t.FinishErasures(context.Background()) // on failure, Tables.Erasing stays true
+	// Finish any erasure that was interrupted. A failure does not prevent the tables from opening,
+	// and Tables.Erasing still reports the unfinished erasure.
+	_ = t.FinishErasures(context.Background())
 	return t, nil
 }
 
@@ -102,7 +106,9 @@ func (t *Tables) openAll() error {
 			}
 		}
 	}
-	for _, e := range entries { // remove the markers; their directories were destroyed above
+	// An interrupted creation of tables leaves a marker file behind. The loop above has destroyed
+	// the incomplete tables, so the marker files can now be removed.
+	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), unfinishedFile) {
 			_ = os.Remove(filepath.Join(t.dir, TablesDir, e.Name()))
 		}
@@ -128,7 +134,9 @@ func (t *Tables) openOther(dir string) error {
 		return t.destroy(&slot{dir: dir})
 	case has(dir, FileName):
 		return t.take(t.openSlot(dir))
-	case has(dir, KeysFileName): // keep the keys in case the database file is put back
+	// The database file is missing, but its key file exists. Keep the keys in case someone puts the
+	// database file back.
+	case has(dir, KeysFileName):
 		return t.take(&slot{dir: dir,
 			err: fmt.Errorf("%s is missing; put it back, or drop the table",
 				filepath.Join(dir, FileName))})
@@ -189,7 +197,8 @@ func (s *slot) nameOfDir() string {
 	return cmp.Or(name, filepath.Base(s.dir))
 }
 
-// markDropped atomically marks the table in dir as dropped. It works on a full disk.
+// markDropped atomically marks the table in dir as dropped by renaming its database file. It works
+// even if the disk is full.
 func markDropped(dir string) error {
 	dropped := filepath.Join(dir, droppedFile)
 	err := osfile.Rename(filepath.Join(dir, FileName), dropped)
@@ -199,7 +208,8 @@ func markDropped(dir string) error {
 	return errors.Join(err, osfile.SyncDir(dir))
 }
 
-// isDropped reports whether dir contains a dropped table and no newer table.
+// isDropped reports whether the table in dir is marked as dropped. It returns false if a new table
+// has since been created in the same directory.
 func isDropped(dir string) bool {
 	_, dropped := os.Lstat(filepath.Join(dir, droppedFile))
 	_, present := os.Lstat(filepath.Join(dir, FileName))
@@ -209,7 +219,8 @@ func isDropped(dir string) bool {
 // destroy closes a store that is no longer in use, and removes its keys and files.
 func (t *Tables) destroy(s *slot) error {
 	if s.store != nil {
-		_ = s.store.Close() // the files are about to be removed
+		// An error from Close does not matter, because the files are about to be removed.
+		_ = s.store.Close()
 	}
 	if err := cmp.Or(markDropped(s.dir), finishDrop(s.dir)); err != nil || s.first {
 		return err
@@ -235,8 +246,8 @@ func (t *Tables) setLatest(name string) error {
 	return nil
 }
 
-// loadLatest reads the name of the default table. It ignores errors, because without the file,
-// commands just need an explicit table name.
+// loadLatest reads the name of the default table from its file. It ignores errors, because the only
+// consequence is that commands need an explicit table name.
 func (t *Tables) loadLatest() {
 	if name, found, _ := t.latestFile().Read(); found {
 		t.latest.Store(new(string(name)))
@@ -247,8 +258,9 @@ func (t *Tables) latestFile() sealedfile.File {
 	return sealedfile.In(filepath.Join(t.dir, TablesDir), latestFile, t.key.Sub("tables"))
 }
 
-// noteMissingFirst records a notice for the node owner if the first table's database file is
-// missing but its key file exists. The table is then about to be recreated empty.
+// noteMissingFirst warns the node owner that the node's first table was lost. It records a notice
+// if the database file in dir is missing but the key file still exists. The caller then creates an
+// empty store in its place.
 func noteMissingFirst(dir string) {
 	_, rows := os.Lstat(filepath.Join(dir, FileName))
 	_, keys := os.Lstat(filepath.Join(dir, KeysFileName))

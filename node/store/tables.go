@@ -29,35 +29,46 @@ import (
 //	visits, err := tables.SetSchema("", schema)
 //	_, err = visits.Import(ctx, file, store.Source{Name: "visits.csv"})
 type Tables struct {
-	dir     string
-	key     *seal.Box
-	log     *slog.Logger // may be nil
-	unlock  func() error
-	changed chan struct{}           // shared by all stores
-	slots   atomic.Pointer[[]*slot] // copy-on-write
-	first   atomic.Pointer[Store]   // the table stored in dir itself; nil if it could not be opened
-	latest  atomic.Pointer[string]  // name of the default table; see Find
+	dir    string
+	key    *seal.Box
+	log    *slog.Logger // may be nil
+	unlock func() error
+	// changed is signalled when any table changes. All stores share this channel.
+	changed chan struct{}
+	// slots has one element per table directory. Writers replace the slice instead of modifying it.
+	slots atomic.Pointer[[]*slot]
+	// first is the store whose files are directly in the node's directory. It is nil if that store
+	// could not be opened.
+	first  atomic.Pointer[Store]
+	latest atomic.Pointer[string] // name of the default table; see Find
 
-	policy *table.Policy            // shared by all stores
-	served func() []*schemas.Schema // see SetServed; may be nil
-	ledger Ledger                   // see SetLedger; may be nil
+	// policy holds the erasure and retention rules, which all tables share.
+	policy *table.Policy
+	// served returns the schemas of the releases that the node serves. It is nil until SetServed is
+	// called.
+	served func() []*schemas.Schema
+	// ledger is the privacy ledger to include in backups and restores. It is nil until SetLedger is
+	// called.
+	ledger Ledger
 
 	mu sync.Mutex // held while creating, dropping or restoring tables, and during erasure
 
-	sweeping sync.Mutex               // held by Expire
-	swept    atomic.Pointer[[]Expiry] // result of the last Expire; nil before the first
+	// sweeping is locked while Expire removes rows that are past their retention period.
+	sweeping sync.Mutex
+	// swept is the result of the last call of Expire. It is nil before the first call.
+	swept atomic.Pointer[[]Expiry]
 }
 
 // slot represents a directory that holds the files of one table.
 type slot struct {
 	dir   string
 	first bool   // true if dir is the node's directory
-	store *Store // nil if it could not be opened
+	store *Store // nil if the table could not be opened
 	err   error  // the error from opening the store
 }
 
-// name returns the table's name, or "" for a store that has no schema and is therefore not a table
-// yet. If the store could not be opened, the name is derived from its directory.
+// name returns the table's name, which is the name of its schema. It returns "" if the store has no
+// schema yet. If the store could not be opened, the name is derived from its directory.
 func (s *slot) name() string {
 	if s.store == nil {
 		return s.nameOfDir()
@@ -68,14 +79,14 @@ func (s *slot) name() string {
 	return ""
 }
 
-// is reports whether the slot holds the named table.
+// is reports whether this directory holds the named table.
 func (s *slot) is(name string) bool {
 	return name != "" && (s.name() == name || s.store == nil && s.name() == pathName(name))
 }
 
 func (s *slot) hasRows() bool { return s.store == nil || len(s.store.List()) > 0 }
 
-// table returns the slot's table, or nil if it could not be opened.
+// table returns the table in this directory, or nil if the table could not be opened.
 func (s *slot) table() *table.Table {
 	if s.store == nil {
 		return nil
@@ -83,7 +94,8 @@ func (s *slot) table() *table.Table {
 	return s.store.table
 }
 
-// open returns the slot's store, or the error from opening it.
+// open returns the store in this directory. If the store could not be opened earlier, open returns
+// that error.
 func (s *slot) open() (*Store, error) {
 	if s.store == nil {
 		return nil, fmt.Errorf("table %s: %w", s.name(), s.err)
@@ -91,8 +103,8 @@ func (s *slot) open() (*Store, error) {
 	return s.store, nil
 }
 
-// Errors about selecting a table. The returned errors that match these also list the relevant
-// tables.
+// Errors that occur when a table is selected by name. Use errors.Is to check for them, because the
+// returned errors also list the relevant tables.
 var (
 	ErrNoTable    = errors.New("there is no such table")
 	ErrWhichTable = errors.New("a table name is required")
@@ -109,7 +121,7 @@ type Table struct {
 	Dialect dialects.Dialect `json:"dialect,omitzero"` // format options of imported files
 }
 
-// tables returns the slots that hold a table, sorted by name.
+// tables returns the node's tables, sorted by name. It omits a store that has no schema yet.
 func (t *Tables) tables() []*slot {
 	all := slices.DeleteFunc(slices.Clone(*t.slots.Load()),
 		func(s *slot) bool { return s.name() == "" })
@@ -189,8 +201,8 @@ func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	return t.Find(schema.Name)
 }
 
-// nameless returns the slot of the first table if that table could not be opened, and nil
-// otherwise.
+// nameless returns the node's first table if that table could not be opened, which means that its
+// name is unknown. Otherwise it returns nil.
 func (t *Tables) nameless() *slot {
 	for _, s := range *t.slots.Load() {
 		if s.first && s.store == nil {
@@ -228,9 +240,11 @@ func (s *slot) describe() Table {
 		return table
 	}
 	for _, part := range Parts() {
-		table.Rows[part], _ = s.store.Count(part) // fails only for an unknown split
+		// Count fails only for an unknown split, so its error is ignored.
+		table.Rows[part], _ = s.store.Count(part)
 	}
-	table.Dialect, _ = s.store.Dialect() // an error is reported by Store.Damage below
+	// The error is ignored here, because the call of Store.Damage below reports it.
+	table.Dialect, _ = s.store.Dialect()
 	if schema := s.store.Schema(); schema != nil {
 		table.Zone = schema.Zone()
 	}
@@ -278,7 +292,7 @@ func (t *Tables) Changes() <-chan struct{} { return t.changed }
 func (t *Tables) noteChange() {
 	select {
 	case t.changed <- struct{}{}:
-	default: // a signal is already pending
+	default: // the receiver has not yet read an earlier signal
 	}
 }
 
@@ -303,8 +317,9 @@ func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) 
 	return s, err
 }
 
-// target returns the slot of the table that the schema belongs to, and a copy of the schema renamed
-// to that table's name. The slot is nil if the table does not exist yet. The caller must hold t.mu.
+// target finds the table that SetSchema should change. It returns that table, or nil if the table
+// does not exist yet. It also returns a copy of the schema that has the table's name. The caller
+// must hold t.mu.
 func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Schema, error) {
 	renamed := *schema
 	renamed.Name = cmp.Or(name, schema.Name)
@@ -329,7 +344,7 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 	return known, &renamed, nil
 }
 
-// set sets the schema of the table in the given slot, or creates a table if the slot is nil. The
+// set sets the schema of an existing table (known), or creates a new table if known is nil. The
 // caller must hold t.mu.
 func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
@@ -367,7 +382,8 @@ func (t *Tables) make(schema *schemas.Schema) (_ *Store, err error) {
 	return s, fresh.commit()
 }
 
-// unused returns the slot of the first table if it has no schema yet, and nil otherwise.
+// unused returns the store in the node's own directory if that store has no schema yet, so that it
+// can become a new table. Otherwise it returns nil.
 func (t *Tables) unused() *slot {
 	for _, s := range *t.slots.Load() {
 		if s.first && s.name() == "" {
@@ -377,8 +393,8 @@ func (t *Tables) unused() *slot {
 	return nil
 }
 
-// twinsOf returns the tables that expect the same columns in imported files as the given schema
-// does.
+// twinsOf returns the tables whose imported files have the same columns as the files that the given
+// schema describes.
 func twinsOf(schema *schemas.Schema, all []*slot) (twins []*slot) {
 	for _, s := range all {
 		if s.store != nil && SameColumns(s.store.Schema(), schema) {
@@ -398,14 +414,16 @@ func fileColumns(schema *schemas.Schema) map[string]bool {
 		names[strings.ToLower(name)] = true
 	}
 	for _, c := range schema.Columns {
-		if c.Of == "" { // derived columns are not in the file
+		// A column that is derived from another column does not appear in the imported file.
+		if c.Of == "" {
 			names[strings.ToLower(c.Name)] = true
 		}
 	}
 	return names
 }
 
-// replace atomically removes the old slots and adds the fresh ones. The caller must hold t.mu.
+// replace atomically updates the list of tables. It removes the tables in old and adds the tables
+// in fresh. The caller must hold t.mu.
 func (t *Tables) replace(old []*slot, fresh ...*slot) {
 	next := slices.DeleteFunc(slices.Clone(*t.slots.Load()),
 		func(s *slot) bool { return slices.Contains(old, s) })
@@ -434,7 +452,9 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
-	tx, err := s.table.Edit(ctx) // the edit lock prevents rows from being added
+	// Hold the table's write lock, so that no rows can be added between the check below and the
+	// drop.
+	tx, err := s.table.Edit(ctx)
 	if err != nil {
 		return Table{}, err
 	}

@@ -17,21 +17,24 @@ type (
 	Shares = engine.Shares
 	// Meta holds the metadata of a row.
 	Meta = engine.Meta
-	// Batch holds the rows of one block.
+	// Batch holds the rows of one block. A block is a group of rows that are stored together.
 	Batch = engine.Batch
-	// BlockVersion identifies the contents of a block. Within one open store, equal versions imply
-	// the same visible rows, provided that no rows have been erased in between.
+	// BlockVersion identifies the contents of a block of stored rows. If two reads of an open store
+	// see the same version, they see the same rows. This does not hold if rows were erased between
+	// the reads.
 	BlockVersion = engine.BlockVersion
-	// Import describes an imported file, or the import that holds all feedback.
+	// Import describes an imported file. One special import holds all feedback, that is, the rows
+	// created from the reported outcomes of predictions.
 	Import = engine.Import
 )
 
-// Arguments and results of imports, batches and feedback.
+// Arguments and results of the methods that add rows: importing a file, appending a batch of rows,
+// and reporting the outcomes of predictions.
 type (
 	// Source describes a file or batch to import, and how to read it.
 	Source = ingest.Source
-	// Overlap selects how to handle a file that has no keys and duplicates rows of an earlier
-	// import.
+	// Overlap selects what happens when an imported file repeats rows of an earlier import. It
+	// applies only to files without a key column.
 	Overlap = ingest.Overlap
 	// Imported is the result of an import.
 	Imported = ingest.Imported
@@ -47,15 +50,19 @@ type (
 type (
 	// Owned describes the data that a node holds about one row owner, such as a customer.
 	Owned = retention.Owned
-	// OwnedRelease identifies a release that was trained on an owner's rows.
+	// OwnedRelease identifies a release that was trained on the rows of one row owner, such as a
+	// customer.
 	OwnedRelease = retention.OwnedRelease
-	// OwnedRows holds an owner's rows in one table, or in the cached predictions of one model.
+	// OwnedRows holds the rows of one row owner, such as a customer. The rows come from one table,
+	// or from the cached predictions of one model.
 	OwnedRows = retention.OwnedRows
-	// OwnedRow is a row with human-readable values.
+	// OwnedRow is one row of a row owner, such as a customer, with its values in human-readable
+	// form.
 	OwnedRow = retention.OwnedRow
-	// Tombstone describes which rows of an erased owner are blocked from being stored again.
+	// Tombstone is kept after a customer's rows are erased. It describes which of that customer's
+	// rows are blocked from being stored again.
 	Tombstone = retention.Tombstone
-	// Sweep holds the options of Expire, which limit what it may destroy.
+	// Sweep holds the options of Tables.Expire. They limit which expired rows may be destroyed.
 	Sweep = retention.Sweep
 	// Expiry is the result of Expire for one table that has a retention period.
 	Expiry = retention.Expiry
@@ -95,7 +102,8 @@ const (
 	ErasedFileName = table.ErasedFileName // the tombstones of all tables
 )
 
-// FeedbackID is the id of the import that holds all feedback.
+// FeedbackID is the id of the special import that holds the rows created from the reported outcomes
+// of predictions.
 const FeedbackID = engine.FeedbackID
 
 // MinKeep is the minimum retention period.
@@ -106,21 +114,32 @@ var (
 	ErrDiskFull  = engine.ErrDiskFull
 	ErrNoSchema  = engine.ErrNoSchema
 	ErrHoldsRows = engine.ErrHoldsRows
-	ErrTooLarge  = engine.ErrTooLarge  // this machine cannot map the store into memory
-	ErrErased    = engine.ErrErased    // a Snapshot was invalidated; take a new one and start again
+	ErrTooLarge  = engine.ErrTooLarge // this machine cannot map the store into memory
+	// ErrErased means that rows were deleted or hidden while a Snapshot was being read. Take a new
+	// snapshot and start again.
+	ErrErased    = engine.ErrErased
 	ErrNotStored = engine.ErrNotStored // the rows were read, but could not be written
 
-	ErrNoImport      = table.ErrNoImport
-	ErrUnstableSplit = table.ErrUnstableSplit // an import has test rows but was not split by key
+	ErrNoImport = table.ErrNoImport
+	// ErrUnstableSplit means that private jobs cannot use an import. Its rows were assigned to
+	// splits based on the digest of the whole file, so adding one row could change the split of
+	// every other row.
+	ErrUnstableSplit = table.ErrUnstableSplit
 
-	ErrNotImported = ingest.ErrNotImported // matches every error from an import
+	// ErrNotImported is wrapped by every error that an import returns.
+	ErrNotImported = ingest.ErrNotImported
 	ErrRepeatedKey = ingest.ErrRepeatedKey // two rows of a file or batch have the same key
-	ErrOverlap     = ingest.ErrOverlap     // OverlapRefuse rejected an import
-	ErrTokenReused = ingest.ErrTokenReused // Append saw the same token before with different rows
+	// ErrOverlap means that a file repeats rows of an earlier import, and was rejected because
+	// OverlapRefuse was set.
+	ErrOverlap = ingest.ErrOverlap
+	// ErrTokenReused means that Append was given an idempotency token that was already used for
+	// different rows.
+	ErrTokenReused = ingest.ErrTokenReused
 	ErrTooManyRows = ingest.ErrTooManyRows // a batch would use too much memory
 	ErrAnswered    = ingest.ErrAnswered    // the prediction's outcome is already stored
 
-	ErrNotErased = retention.ErrNotErased // the id has no tombstone
+	// ErrNotErased means that this node has no tombstone for the given customer id.
+	ErrNotErased = retention.ErrNotErased
 
 	ErrDamagedBackup = recovery.ErrDamagedBackup
 	ErrNoBackup      = recovery.ErrNoBackup

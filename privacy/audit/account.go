@@ -8,45 +8,56 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Account holds the privacy costs of one job and the number of times each node was charged. Entry
-// is the one-time cost of the statistics round, called the entry cost. Round is the cost of one
-// training round.
+// Account tracks the privacy budget that each node has spent in one job. Adding a cost to a node's
+// spent budget is called charging the node. Entry is the one-time cost of the statistics round,
+// called the entry cost. Round is the cost of one training round.
 //
-// No row is charged more than the entry cost plus the maximum number of rounds (the Most field),
-// and this bound is fixed in advance. The job's own epsilon may therefore be computed at whichever
-// Rényi order gives the lowest value.
+// The limit on what a row can spend is fixed in advance: it is the entry cost plus the cost of the
+// maximum number of rounds (the Most field). The job's own epsilon may therefore be computed at
+// whichever Rényi order gives the lowest value.
 type Account struct {
 	Entry, Round dp.Price
-	Most         int64 // maximum number of training rounds per row within the job's budget
-	// Paid has an entry for each node that this job has charged at least once.
+	// Most is the maximum number of training rounds that may use a row without exceeding the job's
+	// privacy budget.
+	Most int64
+	// Paid counts the rounds on which each node has spent privacy budget, keyed by node name. It
+	// omits nodes that have not been charged in this job.
 	Paid map[string]Paid `json:",omitempty"`
 	// Shared is true if each node adds only a share of the job's noise. In such a job, every
-	// attempt at a round draws fresh noise and is charged. The cost in the Round field accounts
-	// only for a node's own share of the noise. The totals and the federation's cap on epsilon
-	// therefore hold even if no peer is honest.
+	// attempt at a round draws fresh noise and spends privacy budget. The cost in the Round field
+	// assumes that only the node's own share of the noise protects it. The recorded spending and
+	// the federation's cap on epsilon therefore hold even if no other node is honest.
 	Shared bool `json:",omitempty"`
 
 	// Window is the number of days of rows that a round reads, ending with the day of the round. 0
 	// means that a round reads all rows.
-	Window int              `json:",omitempty"`
-	Days   map[string]*Days `json:",omitempty"` // one entry per node in Paid; only if Window > 0
-	// true if an update to the job allows new statistics rounds
+	Window int `json:",omitempty"`
+	// Days breaks each node's spending down by the day on which its rows arrived, keyed by node
+	// name. It is used only if Window > 0, and then has the same keys as Paid.
+	Days map[string]*Days `json:",omitempty"`
+	// Renews is true if the job's terms were updated to allow the statistics round to run again.
 	Renews bool `json:",omitempty"`
 }
 
-// Paid counts the rounds that a node was charged for in one job.
+// Paid counts the rounds of one job on which a node has spent privacy budget.
 type Paid struct {
-	Rounds int64  // training rounds charged; with a window, the maximum over all days
-	Last   uint64 // last round charged; further attempts at this round are free
+	// Rounds is the number of training rounds that were charged to the node's budget. If the job
+	// reads only recent days, each day's rows have their own count, and Rounds is the highest
+	// count.
+	Rounds int64
+	// Last is the number of the last round that was charged to the node's budget. Another attempt
+	// at this round normally spends no further budget.
+	Last uint64
 }
 
-// Days counts the charges to a node's rows, per day, in a job with a window. Nodes with the same
-// history share one value.
+// Days tracks a node's spent privacy budget in a job that reads only the rows of recent days. The
+// rows of each day have their own counts. Nodes with identical counts may share one Days value.
 type Days struct {
-	Entry  dp.Counts `json:",omitzero"` // 1 for each day that was charged the entry cost
+	// Entry is 1 for each day whose rows have been charged for the statistics round.
+	Entry  dp.Counts `json:",omitzero"`
 	Rounds dp.Counts `json:",omitzero"`
-	// Last is the day on which the last round (Paid.Last) was charged. Further attempts at that
-	// round are free only on the same day.
+	// Last is the day on which the node last spent privacy budget on a round (Paid.Last). Another
+	// attempt at that round is charged again if it opens on a different day.
 	Last dp.Day `json:",omitempty"`
 }
 
@@ -55,7 +66,8 @@ func (d *Days) clone() *Days {
 	if d == nil {
 		return new(Days)
 	}
-	return &Days{d.Entry, d.Rounds.Clone(), d.Last} // Entry is never modified in place
+	// The copy can share Entry with the original, because Entry is never modified in place.
+	return &Days{d.Entry, d.Rounds.Clone(), d.Last}
 }
 
 // maxRounds is an upper bound on the number of rounds of any job.
@@ -63,7 +75,8 @@ const maxRounds = 1 << 21
 
 // newAccount creates the account of a private job. The terms must have passed Check.
 func newAccount(t *JobTerms) *Account {
-	p, _ := t.Mechanism() // terms with unparsable settings never enter the log
+	// Parsing cannot fail, because the log rejects terms whose privacy settings cannot be parsed.
+	p, _ := t.Mechanism()
 	a := &Account{Entry: dp.Price(t.EntryPrice), Round: dp.Price(t.RoundPrice),
 		Shared: mechanism.SharesNoise(p), Window: min(max(p.Window, 0), mechanism.MaxWindow)}
 	a.Most = int64(sort.Search(maxRounds, func(n int) bool {
@@ -72,7 +85,7 @@ func newAccount(t *JobTerms) *Account {
 	return a
 }
 
-// Cost returns the entry cost plus the cost of the given number of training rounds.
+// Cost returns the privacy cost of the statistics round plus the given number of training rounds.
 func (a *Account) Cost(rounds int64) dp.Price { return a.Entry.Add(a.Round.Times(rounds)) }
 
 // Of returns the privacy budget that a node has spent in this job.
@@ -88,11 +101,13 @@ func (a *Account) Of(node string) (paid dp.Account) {
 }
 
 // Epsilon returns the highest epsilon that any row of any node has spent in this job. The entry and
-// round arguments are the costs of the statistics round and of one training round. Pass the
-// account's own costs, or the lower costs that apply if peers are honest.
+// round arguments are the costs of the statistics round and of one training round. Pass a.Entry and
+// a.Round for the worst case. If nodes share the noise, pass the lower costs to get the epsilon
+// that applies when the other nodes are honest.
 func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
-	// The highest number of rounds charged to any row that was also charged for statistics
-	// (entered), and to any row at all (others).
+	// Find the highest number of training rounds that any row has been charged for (others). Also
+	// find that number among only the rows that were charged for the statistics round too
+	// (entered). entered stays -1 if there are no such rows.
 	entered, others := int64(-1), int64(0)
 	for node, p := range a.Paid {
 		others = max(others, p.Rounds)
@@ -113,7 +128,7 @@ func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
 	return epsilon
 }
 
-// nodeAccount is one node's part of an Account.
+// nodeAccount is the privacy budget that one node has spent in one job.
 type nodeAccount struct {
 	Paid
 	entered bool
@@ -125,16 +140,17 @@ func (a *Account) nodeAccount(node string) nodeAccount {
 	return nodeAccount{p, entered, a.Days[node]}
 }
 
-// bill is what one record charges one node for each day of a window: a number of training rounds,
-// and optionally the cost of the statistics round (entry). A day is charged that entry cost only
-// once.
+// bill is the privacy cost that one log record adds to a node's rows from a range of days. It
+// consists of a number of training rounds and, if entry is true, the statistics round. The rows of
+// a day are charged the cost of the statistics round only once.
 type bill struct {
 	window dp.Window
 	entry  bool
 	rounds int64
 }
 
-// window returns the days whose rows a round reads if it opens on the given day.
+// window returns the range of days whose rows are read by a round that opens on the given day. It
+// returns the zero value if the job reads all rows.
 func (a *Account) window(day dp.Day) dp.Window {
 	if a.Window == 0 {
 		return dp.Window{}
@@ -152,9 +168,10 @@ func (r *RoundOpened) priced() pricedRound {
 	return pricedRound{r.Round, r.Round == 0 || r.RoundKind == roundStatistics}
 }
 
-// attemptBill returns the charge for an attempt at a round. A repeated attempt is normally free,
-// because the node resends the same bytes. It is charged if the job uses shared noise, or if the
-// job's window has moved to a new day.
+// attemptBill returns the privacy cost of one attempt at a round for one node. A repeated attempt
+// normally costs nothing, because the node resends the same bytes. There are two exceptions. A job
+// with shared noise draws fresh noise for each attempt. A job with a window reads different rows if
+// the attempt opens on a new day.
 func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
 	again := s.entered && round.number == s.Last
@@ -171,10 +188,10 @@ func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill
 	return b
 }
 
-// entryInRounds converts the cost of the statistics round (the entry cost) into a number of
-// training rounds that costs at least as much at every Rényi order. If a day's rows are used for
-// statistics a second time, they are charged this number of rounds instead. Their total then stays
-// within Cost(Most).
+// entryInRounds returns a number of training rounds that costs at least as much privacy budget as
+// the statistics round, at every Rényi order. If a day's rows are used for statistics a second
+// time, they are charged this number of training rounds. The job's limit on rounds (a.Most) then
+// also limits repeated statistics.
 func (a *Account) entryInRounds() (n int64) {
 	for i, round := range a.Round {
 		n = max(n, min(a.Entry[i]/max(round, 1), maxRounds)+1)
@@ -182,12 +199,15 @@ func (a *Account) entryInRounds() (n int64) {
 	return n
 }
 
-// refuses reports whether a bill would make any row exceed the job's budget.
+// refuses reports whether the additional privacy cost b would make any of the node's rows exceed
+// the job's budget.
 func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	switch {
 	case a.Window == 0:
 		return s.Rounds+b.rounds > a.Most ||
-			// a restore charged the whole budget before the job started
+			// The statistics round is also rejected if the node has no budget left for training.
+			// This happens when a restore from a backup charged all planned rounds before the job
+			// started.
 			round == 0 && s.Rounds >= max(a.Most, 1)
 	case s.days == nil:
 		return b.rounds > a.Most
@@ -195,10 +215,12 @@ func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	return s.days.Rounds.Most(b.window)+b.rounds > a.Most
 }
 
-// pay adds the bills to a node's total over all jobs and returns the node's updated account for
-// this job. No day is charged for more than the job's maximum number of rounds (a.Most), because no
-// more can have run. pay modifies the total argument and s.days in place, so they must not be
-// shared with another node.
+// pay charges the given privacy costs to a node. It adds them to the node's total over all jobs,
+// and returns the node's updated account for this job. No row is charged for more than the job's
+// maximum number of rounds (a.Most), because no more rounds can have run.
+//
+// pay modifies the total argument and s.days in place, so they must not be shared with another
+// node.
 func (a *Account) pay(s nodeAccount, total *dp.Account, bills ...bill) nodeAccount {
 	for _, b := range bills {
 		if a.Window > 0 {
@@ -224,31 +246,38 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 			total.Debit(w, &a.Entry, 1-paid)
 		}
 	}
-	if days.Rounds.Most(b.window)+b.rounds <= a.Most { // fast path: no day exceeds the budget
+	// Fast path: every day stays within the maximum number of rounds, so all days are charged the
+	// full amount.
+	if days.Rounds.Most(b.window)+b.rounds <= a.Most {
 		days.Rounds.Raise(b.window, b.rounds)
 		total.Debit(b.window, &a.Round, b.rounds)
 		return
 	}
 	for w, paid := range days.Rounds.Runs(b.window) {
 		n := max(min(b.rounds, a.Most-paid), 0)
-		days.Rounds = days.Rounds.Add(w, n) // copy, because Runs is still iterating over the old counts
+		// Add returns a copy. The counts must not change in place, because the loop is iterating
+		// over them.
+		days.Rounds = days.Rounds.Add(w, n)
 		total.Debit(w, &a.Round, n)
 	}
 }
 
-// writeOffBills returns the charges for all rounds that may have run on the given days. A restore
-// has lost the records of those days, so the worst case is assumed. Each row is charged for the
-// remainder of the job's current run. It is also charged for as many further runs as could have
-// read it during the lost days. Rows that arrived after those days are not charged.
+// writeOffBills returns the privacy costs to charge a node after the coordinators were restored
+// from a backup. The records of the given days are lost, so it assumes that every possible round
+// ran on those days. Each row is charged for the remainder of the job's current run, and for every
+// further run that could have read the row. Rows that arrived after those days are not charged.
 func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
 	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
-	if a.Shared { // every attempt is charged, and any number of them may have been lost
+	// With shared noise, every attempt spends privacy budget. The restore may have lost any number
+	// of attempts, so charge the maximum.
+	if a.Shared {
 		rest = maxRounds
 	}
 	if a.Window == 0 {
 		return []bill{{entry: !s.entered, rounds: rest}}
 	}
-	// The window moves every day, so each day may have added one charged attempt.
+	// A repeated attempt is charged again if it opens on a new day, because the job then reads
+	// different rows. Assume that this happened once on each day whose records were lost.
 	entry, daily := a.Renews || r.After == 0 && s.Last == 0, int64(1)
 	if entry {
 		daily = a.entryInRounds()
@@ -259,7 +288,9 @@ func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (b
 		runs := min(int64(mechanism.MaxRunsPerRow(int(reading), every)), maxRounds)
 		b := bill{dp.Window{From: d, To: d + 1}, entry,
 			rest + reading*daily + runs*int64(min(r.EveryRounds, maxRounds))}
-		// one bill covers all days that were read only during the lost period
+		// The rows of day d were inside the job's window only on days whose records are lost. The
+		// following days for which this is also true have the same cost, so one bill covers them
+		// all.
 		if reading == int64(a.Window) {
 			d = days.To - dp.Day(a.Window)
 			b.window.To = d + 1

@@ -12,13 +12,12 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Acted records which person caused the next record, and when. A record that only a person can
-// cause is called an act. The coordinator that handled the request has verified the person's
-// certificate.
+// Acted is a log record that identifies the person who caused the next record, and when. The
+// coordinator that handled the request has verified the person's certificate.
 //
 // Coordinators write Acted records from protocol version 3 on. Once a log contains an Acted record,
-// every later act must be preceded by its own Acted record. A restore is the exception: the root
-// key signs the restore, including its time.
+// every later action by a person (see IsAct) must be preceded by its own Acted record. A restore
+// needs no Acted record, because the root key signs the restore, including its time.
 type Acted struct {
 	Name, Role       string
 	Key, Certificate [32]byte // SHA-256 of the person's public key and certificate
@@ -36,9 +35,9 @@ func (r *Acted) visit(v visitor) {
 // Kind returns KindActed.
 func (*Acted) Kind() Kind { return KindActed }
 
-// IsAct reports whether a record is an act, which means that only a person can cause it. The before
-// argument is the preceding record. It is needed because a "stop" that directly follows an
-// officer's halt is part of that halt, and not a separate act.
+// IsAct reports whether a record describes an action that only a person can take, such as
+// submitting a job. The before argument is the preceding record. It matters when an officer halts a
+// job: the "stop" record that directly follows is part of the halt, and not a separate action.
 func IsAct(before, record Record) bool {
 	switch r := record.(type) {
 	case *TokenCreated, *TokenRevoked, *NodeRevoked, *PersonRevoked, *OfficerAdmitted,
@@ -102,8 +101,9 @@ func (h *history) attribute(r *Acted) error {
 	return nil
 }
 
-// checkPerson checks a record against the Acted record that precedes it. If there is no such
-// record, it checks that none is required.
+// checkPerson checks who caused a record. If the preceding record is an Acted record, the person
+// named in it must be able to cause r. Otherwise, r must be a record that needs no such
+// attribution.
 func (h *history) checkPerson(r Record) error {
 	if a, ok := h.previous.(*Acted); ok {
 		if err := a.Check(r); err != nil {
@@ -116,11 +116,11 @@ func (h *history) checkPerson(r Record) error {
 	return nil
 }
 
-// Holder identifies the person whose certificate was revoked. It follows a PersonRevoked record if
-// the operator supplied the certificate.
+// Holder is a log record that names the person whose certificate was revoked. It follows a
+// PersonRevoked record if the operator supplied the certificate itself.
 type Holder struct {
 	Name, Role  string
-	Certificate []byte // DER
+	Certificate []byte // the revoked certificate, DER-encoded
 }
 
 func (r *Holder) visit(v visitor) {
@@ -163,8 +163,8 @@ func (h *history) recordCertificate(key, certificate [32]byte) {
 	}
 }
 
-// keyRevoked reports whether the log contains at least one certificate for a person's key, and all
-// such certificates are revoked.
+// keyRevoked reports whether all certificates that the log records for a person's key are revoked.
+// It returns false if the log records no certificate for the key.
 func (h *history) keyRevoked(key [32]byte) bool {
 	known := h.certified[key]
 	return len(known) > 0 &&

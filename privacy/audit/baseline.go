@@ -2,13 +2,15 @@ package audit
 
 import "fmt"
 
-// Baseline records the currently served release that a run of a recurring job must outperform. It
-// is written only if a different job created that release.
+// Baseline records that a run of a recurring job must outperform a release of a different job. That
+// release is the one that nodes currently serve. No Baseline record is written if the job created
+// the served release itself.
 type Baseline struct {
 	Job     string
 	Model   string
 	Version uint64
-	// the release's model if the run starts from it; zero if the job continues from its own model
+	// Start is the digest of the release's model if the run starts training from that model. It is
+	// zero if the job continues from its own model.
 	Start [32]byte
 }
 

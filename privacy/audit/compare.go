@@ -14,24 +14,31 @@ import (
 
 // Values of Comparison.Verdict.
 const (
-	VerdictExtends  = "extends"  // the log begins with the older head's records
-	VerdictRestored = "restored" // a restore signed by the root lost some of those records
-	VerdictFork     = "fork"     // the coordinators signed two conflicting histories
-	VerdictBehind   = "behind"   // the supposedly older head is ahead of the log
+	// VerdictExtends means that the log begins with the records that the older log head covers.
+	VerdictExtends = "extends"
+	// VerdictRestored means that some records covered by the older log head were lost when the
+	// coordinators were restored from a backup. The root key signed that restore.
+	VerdictRestored = "restored"
+	VerdictFork     = "fork" // the coordinators signed two conflicting histories
+	// VerdictBehind means that the log head that was given as the older one is ahead of the log.
+	VerdictBehind = "behind"
 )
 
 // Comparison describes how a log relates to a log head that was saved earlier.
 type Comparison struct {
 	Verdict string `json:"verdict"`
 	Records uint64 `json:"records"` // number of records that the older head covers
-	// Through is the latest date among the records that the older head proves to be unchanged.
+	// Through is the date up to which the log is proven unchanged since the older log head was
+	// saved.
 	Through string `json:"through,omitempty"`
-	// Differs is the index of the first record that differs. It is set only when comparing with a
-	// bundle, because a head alone cannot locate the difference.
+	// Differs is the index of the first record in which the two logs differ. It is set only when
+	// the older file is a bundle, because a log head alone cannot locate the difference.
 	Differs *uint64 `json:"first_difference,omitempty"`
 	Restore uint64  `json:"restore,omitempty"`
-	Lost    uint64  `json:"lost,omitempty"` // number of the older head's records that the restore lost
-	Detail  string  `json:"detail"`
+	// Lost is the number of records that the older log head covers but that a restore from a backup
+	// discarded.
+	Lost   uint64 `json:"lost,omitempty"`
+	Detail string `json:"detail"`
 }
 
 // OK reports whether the two histories are consistent, apart from records lost in a restore.
@@ -84,7 +91,8 @@ type logSummary struct {
 	restores        []*Restored
 }
 
-// coordinatorSet is the set of coordinators in effect from the record at index from.
+// coordinatorSet lists the coordinators of the federation at one point in its history. The from
+// field is the index of the log record that established this membership.
 type coordinatorSet struct {
 	from uint64
 	keys map[string]string // public keys by coordinator name
@@ -199,9 +207,10 @@ func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
 	return c, nil
 }
 
-// explainDifference compares two logs, given the index of the first record in which they differ. A
-// restore explains the difference if one log has it at exactly that index and the other log has no
-// later restore. Any other difference is a fork.
+// explainDifference decides whether two logs diverge because of a restore from a backup or because
+// of a fork. The at argument is the index of the first record that differs. The cause is a restore
+// if one log has a Restored record at that index, and that log's last restore is newer than the
+// other log's. Any other difference is a fork.
 func (l *logSummary) explainDifference(old *logSummary, at uint64) Comparison {
 	size := old.log.Size()
 	if r := l.restoreAt(at); r != nil && l.lastRestore() > old.lastRestore() {
@@ -251,8 +260,9 @@ func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
 		c.Detail += "; a log head alone cannot prove that the earlier records are unchanged"
 		return c, nil
 	}
-	// Do not trust the roster in the file: a single coordinator could list only itself. Require a
-	// majority of a coordinator set that the log records.
+	// The saved head comes with a roster, but that roster cannot be trusted: a single coordinator
+	// could have listed only itself. Instead, require signatures from a majority of the
+	// coordinators that the log itself lists at some point in its history.
 	majority := slices.ContainsFunc(l.coordinatorSets,
 		func(c coordinatorSet) bool { return c.signers(h) > len(c.keys)/2 })
 	switch {
@@ -285,9 +295,10 @@ func (l *logSummary) checkKept(k KeptHead) (err error) {
 		printable(err.Error()))
 }
 
-// restoreThatLost returns the first restore that discarded records covered by the head, or nil if
-// there is none. A restore can explain only a head that was signed before it. The restore is
-// therefore ignored if any signer of the head was a coordinator after the restore.
+// restoreThatLost returns the first restore from a backup that discarded records covered by the
+// saved log head, or nil if there is none. A restore can explain missing records only if the head
+// was signed before the restore. A restore is therefore ignored if any signer of the head was a
+// coordinator after that restore.
 func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	for _, r := range l.restores {
 		later := func(c coordinatorSet) bool { return c.from >= r.Records && c.signers(k.Head) > 0 }
@@ -299,7 +310,7 @@ func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	return nil
 }
 
-// dayOf returns the latest date in the log's first records, up to the given number.
+// dayOf returns the latest date among the first size records of the log.
 func (l *logSummary) dayOf(size uint64) string {
 	var d dates
 	for i := range size {

@@ -11,13 +11,17 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Outcomes that a node can report for an order. The order remains outstanding on the node unless
-// the outcome is OutcomeDone.
+// Outcomes that a node can report for an erasure or recall order. Only OutcomeDone means that the
+// node has completed the order.
 const (
 	OutcomeDone      = "done"
 	OutcomeCancelled = "cancelled" // the node owner cancelled the order
-	OutcomePartial   = "partial"   // the node may have missed some rows; see Gaps
-	OutcomeLost      = "lost"      // the coordinators no longer have the secret that the node needs
+	// OutcomePartial means that the node may have missed some of the customer's rows.
+	// Confirmation.Gaps lists the reasons.
+	OutcomePartial = "partial"
+	// OutcomeLost means that the node could not obtain the id of the customer to erase, for example
+	// because a restore of the coordinators lost it.
+	OutcomeLost = "lost"
 )
 
 var outcomes = []string{OutcomeDone, OutcomeCancelled, OutcomePartial, OutcomeLost}
@@ -25,15 +29,19 @@ var outcomes = []string{OutcomeDone, OutcomeCancelled, OutcomePartial, OutcomeLo
 // Erasure gaps are the reasons why a node may be unable to erase all of a customer's rows. No gap
 // depends on which customer is being erased.
 const (
-	NoGaps = "none" // the node checked for every gap and found none
+	NoGaps = "none" // NoGaps means that the node checked for all of the problems below and found none.
 
-	GapColumn = "column" // a table has no owner column
-	// an owner column is hashed into so few values that row owners collide
+	// GapColumn means that a table has no column that identifies each row's customer.
+	GapColumn = "column"
+	// GapCollisions means that the column of customer ids is hashed into so few values that
+	// different customers get the same value.
 	GapCollisions  = "collisions"
-	GapRows        = "rows"        // some stored rows have no owner id
-	GapPredictions = "predictions" // some stored predictions have no owner id
-	GapTrainer     = "trainer"     // an external trainer may read its own data
-	GapDamage      = "damage"      // some rows cannot be read
+	GapRows        = "rows"        // some stored rows have no customer id
+	GapPredictions = "predictions" // some stored predictions have no customer id
+	// GapTrainer means that an external trainer may read data of its own, outside the node's
+	// tables.
+	GapTrainer = "trainer"
+	GapDamage  = "damage" // some rows cannot be read
 )
 
 // Gaps returns all erasure gaps, in the order in which confirmations list them.
@@ -51,13 +59,15 @@ type Confirmation struct {
 	Outcome   string
 	TimeMS    int64 // according to the node's clock
 	Signature []byte
-	// Gaps is set for erasures from protocol version 4 on. It is NoGaps if the outcome is
-	// OutcomeDone, and a comma-separated list of gaps if the outcome is OutcomePartial. If Gaps is
-	// empty, the node may have checked only for GapColumn.
+	// Gaps lists the reasons why an erasure may have missed rows, such as GapDamage. It is NoGaps
+	// if the outcome is OutcomeDone, and a comma-separated list if the outcome is OutcomePartial.
+	// It is set only for erasures, from protocol version 4 on. If it is empty, the node may have
+	// checked only that its tables have a column of customer ids.
 	Gaps string
 }
 
-// checkOutcome rejects an outcome that is unknown, or inconsistent with the gaps or the order.
+// checkOutcome rejects a confirmation whose outcome is unknown or contradicts its Gaps field. It
+// also rejects a Gaps field in the confirmation of a recall order.
 func (c *Confirmation) checkOutcome(o *Order) error {
 	named := strings.Split(c.Gaps, ",")
 	known := slices.DeleteFunc(Gaps(), func(gap string) bool { return !slices.Contains(named, gap) })
@@ -69,8 +79,8 @@ func (c *Confirmation) checkOutcome(o *Order) error {
 	return nil
 }
 
-// outcomeText returns the encoded form of the outcome and its gaps, such as "done", "done:none" or
-// "partial:rows,damage".
+// outcomeText joins the Outcome and Gaps fields into the string that is encoded and signed, such as
+// "done", "done:none" or "partial:rows,damage".
 func (c *Confirmation) outcomeText() string {
 	if c.Gaps == "" {
 		return c.Outcome
@@ -88,7 +98,9 @@ func (c *Confirmation) statement(v visitor) {
 	v.uint(&c.Order)
 	word := c.outcomeText()
 	v.str(&word)
-	if word != c.outcomeText() { // the visitor changed the text, so it is decoding
+	// This method both encodes and decodes. The string changes only when decoding, and must then be
+	// split into the Outcome and Gaps fields.
+	if word != c.outcomeText() {
 		c.Outcome, c.Gaps = word, ""
 		if outcome, gaps, _ := strings.Cut(word, ":"); gaps != "" {
 			c.Outcome, c.Gaps = outcome, gaps

@@ -7,8 +7,9 @@ import (
 
 const dayMS = 24 * 3600e3
 
-// Dated sets the UTC date of the records that follow it, using a coordinator's clock. It precedes
-// the first round or action by a person on each day.
+// Dated is a log record that sets the UTC date of the records after it, according to a
+// coordinator's clock. On each day, it is written before the first record that opens a round or
+// describes a person's action.
 type Dated struct{ TimeMS int64 }
 
 func (r *Dated) visit(v visitor) { v.int(&r.TimeMS) }
@@ -28,8 +29,12 @@ const maxDateStep = 366 * 24 * time.Hour
 
 // dates tracks the timestamps that coordinators wrote in a log.
 type dates struct {
-	latest time.Time // never decreases, so an earlier date cannot revalidate an expired certificate
-	err    error     // set when the date first goes back by more than maxDateStep
+	// latest is the highest timestamp so far. It never decreases, so a record with an earlier date
+	// cannot make an expired certificate valid again.
+	latest time.Time
+	// err describes the first record whose date goes back by more than maxDateStep. It is nil if
+	// there is no such record.
+	err error
 }
 
 func (d *dates) read(index int, r Record) {
@@ -46,9 +51,9 @@ func (d *dates) read(index int, r Record) {
 	}
 }
 
-// timeOf returns a record's timestamp if the record sets the log's date. Every record that
-// introduces a coordinator's certificate sets the date. The log's last date is therefore never
-// earlier than the start of a signer's certificate.
+// timeOf returns a record's timestamp, or false if records of its kind do not set the log's date.
+// Every record that introduces a coordinator's certificate sets the date. The log's last date is
+// therefore never earlier than the date on which a coordinator's certificate became valid.
 func timeOf(r Record) (ms int64, ok bool) {
 	switch r := r.(type) {
 	case *Dated:
@@ -69,8 +74,8 @@ func timeOf(r Record) (ms int64, ok bool) {
 	return 0, false
 }
 
-// describe formats the date as of which the log is valid. It adds a warning if that date is more
-// than a day after now.
+// describe returns the text about the log's last date for the verification report. It adds a
+// warning if that date is more than a day in the future.
 func (d *dates) describe(now time.Time) string {
 	text := fmt.Sprintf("as of %s, the log's last date; this date is only the signers' claim",
 		d.latest.Format(time.DateOnly))

@@ -18,9 +18,10 @@ import (
 
 // Values of Decision.Action.
 const (
-	DecideApprove = "approve" // the job may open rounds; this also lifts a halt
-	DecideHalt    = "halt"    // the job stops, and operators cannot continue it
-	DecidePolicy  = "policy"  // replaces the federation's policy
+	// DecideApprove allows a job to open rounds. It also cancels an earlier DecideHalt.
+	DecideApprove = "approve"
+	DecideHalt    = "halt"   // the job stops, and operators cannot continue it
+	DecidePolicy  = "policy" // replaces the federation's policy
 )
 
 const domainDecision = "choir/decision/v1"
@@ -31,24 +32,30 @@ const maxNote = 1024
 // Decision is a decision signed by a privacy officer. Coordinators can neither forge nor replay it.
 type Decision struct {
 	Cluster string
-	Number  uint64 // see NextDecision
+	Number  uint64 // sequence number; see NextDecision
 	Action  string
-	Job     string   // empty for a policy
-	Terms   [32]byte // digest of the job's terms; zero for a halt and a policy
-	Reason  string
+	Job     string // the job to approve or halt; empty for DecidePolicy
+	// Terms is the digest of the job terms that the officer approves. It is zero unless Action is
+	// DecideApprove.
+	Terms  [32]byte
+	Reason string
 
-	Required bool // for a policy: true if every job needs an approval
-	// Epsilon, Delta and Cap are a policy's limit on the budget that each node may spend over all
-	// jobs. Epsilon and Delta are decimal numbers, and Cap is the same limit as a dp.Price. All
-	// three are empty if there is no cap.
+	// Required is true if a policy decision requires an officer's approval for every job.
+	Required bool
+	// Epsilon, Delta and Cap are set by a policy decision. They limit the privacy budget that each
+	// node may spend over all jobs. Epsilon and Delta are decimal numbers, and Cap is the same
+	// limit with one value per Rényi order (a dp.Price). All three are empty if there is no limit.
 	Epsilon, Delta string
 	Cap            []int64
-	// Masks holds the weakest secure aggregation settings that a policy allows in later rounds.
-	// LiftsMasks removes that requirement. If neither field is set, the previous requirement stays
-	// in force. A version of choir that predates secure aggregation therefore cannot remove it.
+	// Masks is set by a policy decision that requires secure aggregation. It holds the weakest
+	// settings that later rounds may use. LiftsMasks removes that requirement. If neither field is
+	// set, the previous requirement stays in force. A decision made with a version of choir that
+	// predates secure aggregation therefore cannot remove the requirement.
 	Masks      Masks
 	LiftsMasks bool
-	Limits     Limits // only for an approval
+	// Limits restricts how long an approval lasts and how many rounds it covers. It is set only for
+	// DecideApprove.
+	Limits Limits
 
 	Officer   string // the officer's name
 	TimeMS    int64  // according to the officer's clock
@@ -62,8 +69,8 @@ func (r *Decision) visit(v visitor) {
 	r.visitExtension(v)
 }
 
-// visitExtension visits the fields that older records lack. In the signed message, these fields
-// come after those of the statement method.
+// visitExtension encodes or decodes the optional fields that were added in later versions of choir.
+// In the signed message, these fields come after the fields that Decision.statement encodes.
 func (r *Decision) visitExtension(v visitor) {
 	if !v.more(r.DecidesMasks() || r.Limits != Limits{}) {
 		return
@@ -175,12 +182,14 @@ func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer 
 	return nil
 }
 
-// checkCap recomputes the cap from Epsilon and Delta, and rejects a recorded Cap that is higher.
+// checkCap checks that the limit in r.Cap allows no more privacy loss than the stated Epsilon and
+// Delta do.
 func (r *Decision) checkCap() error {
 	if len(r.Cap) == 0 {
 		return nil
 	}
-	epsilon, _ := strconv.ParseFloat(r.Epsilon, 64) // 0 if Epsilon is not a number
+	// A parse error gives 0, which the check below rejects.
+	epsilon, _ := strconv.ParseFloat(r.Epsilon, 64)
 	delta, _ := strconv.ParseFloat(r.Delta, 64)
 	if !(epsilon > 0 && delta > 0 && delta < 1) ||
 		exceeds(dp.Price(r.Cap), dp.Budget(epsilon, delta), 1) {

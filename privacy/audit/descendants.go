@@ -11,23 +11,25 @@ type Descendant struct {
 	*Released
 	Parent *Released // the closest ancestor release
 	Same   bool      // true if the model is the same as Parent's, as in a rollback
-	// Round is normally 0. Otherwise the release derives from an intermediate model that later led
-	// to Parent, and Round is the round of Parent's job that produced that model.
+	// Round is normally 0. It is set if this release derives not from Parent itself, but from an
+	// intermediate model of the training that produced Parent. Round is then the number of the
+	// round that produced the intermediate model.
 	Round uint64
 }
 
-// Reach lists the releases and jobs that contain a release's model or derive from it. Releases are
-// listed oldest first.
+// Reach lists the releases and jobs that contain a given release's model, or a model derived from
+// it. It is the result of ReachOf. Releases are listed oldest first.
 type Reach struct {
-	// Copies lists the release itself and the releases that share a variant's weights with it,
-	// directly or transitively.
+	// Copies lists the given release and its copies. Two releases are copies if they have a variant
+	// with the same weights. Copies of copies are included.
 	Copies      []*Released
 	Descendants []Descendant
-	// Doubtful lists releases that may also derive from the release. This cannot be decided,
-	// because the log lacks the digests of some models' weights.
+	// Doubtful lists releases that may or may not derive from the given release. The log lacks the
+	// digests of some models' weights, so the models cannot be compared.
 	Doubtful []*Released
-	// Jobs lists, in sorted order, the jobs that hold related models other than releases. A model
-	// is related if it derives from the release or led to it.
+	// Jobs lists, in sorted order, the jobs that have unreleased models related to the given
+	// release. A model is related if it derives from the release, or if the release was trained
+	// from that model.
 	Jobs []string
 }
 
@@ -70,17 +72,22 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 	return reach
 }
 
-// descendantFinder tracks the descendants of one release through a log. In all its maps, a nil
-// release means "not a descendant".
+// descendantFinder reads a log to find the releases that derive from one given release. In all its
+// maps, a nil release means that the key does not derive from the given release.
 type descendantFinder struct {
 	weights  weightsIndex
 	copies   map[*Released]*Released // maps each copy to the release that its weights came from
 	releases map[releaseKey]*Released
-	files    map[[32]byte]*Released // maps a variant's weights to the first release that had them
-	jobs     map[string]source      // source of each job's current model
-	rounds   map[[32]byte]source    // source of each closed round's model
-	holders  map[string]bool        // jobs that hold descendant models other than releases
-	rollback bool                   // true if the next release is a rollback
+	// files maps the digest of a variant's weights to the first release with those weights.
+	files map[[32]byte]*Released
+	// jobs holds the release that each job's current model derives from, keyed by job name.
+	jobs map[string]source
+	// rounds holds the release that each round's model derives from, keyed by the digest of the
+	// model's weights.
+	rounds map[[32]byte]source
+	// holders is the set of jobs that have unreleased models derived from the given release.
+	holders  map[string]bool
+	rollback bool // true if the next release is a rollback
 }
 
 // source identifies the release that a model derives from. round has the same meaning as
@@ -115,7 +122,8 @@ func (d *descendantFinder) findCopies(root *Released, all []*Released) {
 	}
 }
 
-// findRounds finds, for each copy, the training rounds that led to it since the previous release.
+// findRounds records the intermediate models of the training that led to the given release or to
+// one of its copies. It follows each model's rounds back as far as the previous release.
 func (d *descendantFinder) findRounds(l *Lineage) {
 	for _, r := range l.Releases {
 		last := l.released[releaseKey{r.Model, r.Version}]
@@ -130,8 +138,8 @@ func (d *descendantFinder) findRounds(l *Lineage) {
 	}
 }
 
-// read processes the next record. The result has a non-nil Parent only if the record is a
-// descendant release.
+// read processes the next log record. If the record is a release that derives from the tracked
+// release, read returns its description. Otherwise the result's Parent is nil.
 func (d *descendantFinder) read(record Record) (one Descendant) {
 	switch r := record.(type) {
 	case *StartModel:
@@ -151,13 +159,15 @@ func (d *descendantFinder) read(record Record) (one Descendant) {
 			d.startFrom(r.Job, r.Start)
 		}
 	case *RoundOpened:
-		// an external trainer's initial model appears only in this record
+		// A job with an external trainer may have no StartModel record. Its initial model then
+		// appears only in the record that opens its first round.
 		if _, begun := d.jobs[r.Job]; !begun {
 			d.startFromFile(r.Job, r.Model)
 		}
 		d.startFrom(r.Job, r.Model)
 	case *RoundClosed:
-		// in a job with a schema, an external trainer's initial model first appears in this record
+		// If a job has both a schema and an external trainer, its initial model first appears in
+		// the log as the result of round 0.
 		if r.Round == 0 && d.jobs[r.Job].release == nil {
 			d.startFromFile(r.Job, r.Model)
 		}
@@ -174,7 +184,8 @@ func (d *descendantFinder) read(record Record) (one Descendant) {
 	return one
 }
 
-// hold records that a job holds a descendant model. It does nothing if from is nil.
+// hold records that a job has a model that derives from the given release (from). It does nothing
+// if from is nil.
 func (d *descendantFinder) hold(job string, from *Released) {
 	if from != nil {
 		d.holders[job] = true
@@ -186,8 +197,8 @@ func (d *descendantFinder) startFromFile(job string, blob [32]byte) {
 	d.startFrom(job, blob)
 }
 
-// startFrom records that a job continues from the model in blob, if that model belongs to a
-// release.
+// startFrom handles a job that continues training from the model file with the given digest. If a
+// release has the same weights, startFrom records that the job's model derives from that release.
 func (d *descendantFinder) startFrom(job string, blob [32]byte) {
 	if from, released := d.files[d.weights.model(blob)]; released {
 		d.jobs[job] = source{release: from}
@@ -219,14 +230,16 @@ func (d *descendantFinder) release(r *Released) Descendant {
 	if !again {
 		d.jobs[r.Job] = source{release: descends}
 	}
-	if r.Round == 0 { // the release is the job's only model
+	// A release from round 0 involved no training, so the job has no other, unreleased model.
+	if r.Round == 0 {
 		delete(d.holders, r.Job)
 	}
 	return one
 }
 
-// possiblyRelated returns the releases whose relation to the tracked release cannot be decided.
-// They may derive from it, or it may be a copy of them.
+// possiblyRelated returns the releases that may be related to the tracked release, although the log
+// cannot prove it. Such a release may derive from the tracked release, or the tracked release may
+// be a copy of it.
 func (d *descendantFinder) possiblyRelated(l *Lineage) (all []*Released) {
 	family, originals := maps.Clone(d.holders), map[*ancestor]bool{}
 	for _, r := range l.Releases {

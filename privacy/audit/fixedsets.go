@@ -9,10 +9,11 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Evaluations and statistics yield the same values when they are repeated. Subtracting two sums
-// over different nodes could therefore reveal one node's values. To prevent this, these values are
-// summed only over fixed, disjoint sets of nodes, starting with the job's first round that sets
-// GroupsFixed.InSets. The sets change only when a person regroups the job.
+// A node reports the same values when an evaluation or a statistics round is repeated. Subtracting
+// two sums over slightly different nodes could therefore reveal one node's values. To prevent this,
+// a masked job divides its nodes into disjoint fixed sets, and sums these values only over complete
+// sets. The rule applies from the job's first round in which GroupsFixed.InSets is true. The sets
+// change only when a person regroups the job.
 
 // ActionRegroup is the JobControlled action that dissolves the job's fixed sets at its next round.
 const ActionRegroup = "regroup"
@@ -40,8 +41,8 @@ func (r *GroupsFixed) checkSets(cohort []string, job Masks) error {
 	return nil
 }
 
-// enterSets records how the job's open attempt uses fixed sets, and checks the attempt's groups
-// against the job's existing sets.
+// enterSets records whether the job's current attempt sums over fixed sets of nodes. It returns an
+// error if the attempt's groups conflict with the fixed sets from the job's earlier rounds.
 func (j *jobHistory) enterSets(r *GroupsFixed) error {
 	a := j.last
 	m := a.masks
@@ -75,7 +76,9 @@ func (j *jobHistory) fixSet(nodes []string) {
 	}
 }
 
-// countSets checks that evaluations were counted only for complete fixed sets in counted groups.
+// countSets checks the fixed sets whose evaluations a round includes. Each set must belong to a
+// group that is part of the round's sum, and the updates of all its members must have been
+// accepted.
 func (m *maskedAttempt) countSets(r *GroupsCounted) error {
 	if m.evaluated = len(r.Sets) > 0; !m.evaluated {
 		return nil
@@ -97,8 +100,8 @@ func (m *maskedAttempt) countSets(r *GroupsCounted) error {
 	return nil
 }
 
-// isOrGetsMasked reports whether the job uses secure aggregation or has a pending update that
-// enables it. Only such a job can be regrouped.
+// isOrGetsMasked reports whether the job uses secure aggregation, or will use it once a pending
+// change of its terms takes effect. ActionRegroup is allowed only for such a job.
 func (j *jobHistory) isOrGetsMasked() bool {
 	_, masked := j.terms.Masking()
 	return masked || j.update != nil && j.update.terms.Masks != Masks{}

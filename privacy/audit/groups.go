@@ -6,30 +6,34 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A masked round writes extra records between the records of an ordinary round. The complete order
-// is:
+// A masked round writes four more records to the log than an unmasked round does. The complete
+// order is:
 //
-//	opened, groups fixed, sharers fixed, batches, cut, groups confirmed, charged,
-//	groups counted, closed
+//	RoundOpened, GroupsFixed, SharersFixed, BatchAccepted (one or more), RoundCut,
+//	GroupsConfirmed, Charged, GroupsCounted, RoundClosed
 //
 // The extra records identify nodes by their position in the cohort or in a group, which takes about
 // one byte per node. A set of members is a bit mask in which bit i is the group's i-th member in
 // order of name.
 
-// GroupsFixed records how the nodes that announced keys in a masked round were divided into groups.
-// The updates of each group are summed separately.
+// GroupsFixed records how the nodes of a masked round were divided into groups. Only nodes that
+// have sent their public keys for the round are in a group. The updates of each group are summed
+// separately.
 type GroupsFixed struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
 	Keys    [32]byte // digest of the members' signed keys
-	Unit    int64    // a power of two that no node's weight in the round exceeds
+	// Unit is an upper bound on the weight of any node's update in this round. It is a power of
+	// two.
+	Unit    int64
 	GroupOf []uint32 // group number (from 1) of each node in the cohort; 0 means no group
 	Groups  []GroupTerms
 
-	// InSets is true if the round's evaluations and statistics are summed over the job's fixed
-	// sets. If Whole is also true, each group is one fixed set. Otherwise Sets lists the fixed sets
-	// within each group, which are used for evaluations.
+	// InSets is true if the round's evaluations and statistics are summed only over the job's fixed
+	// sets of nodes. If Whole is also true, each group is exactly one fixed set. Otherwise,
+	// evaluations use smaller fixed sets within each group, and the Sets field lists them as bit
+	// masks.
 	InSets, Whole bool
 	Sets          [][]uint64
 }
@@ -41,25 +45,27 @@ type GroupTerms struct {
 	Colluders uint32 // number of members that may collude with malicious coordinators
 }
 
-// SharersFixed records which group members have secret-shared their seeds. Only these members may
-// send updates.
+// SharersFixed records which group members have distributed the secret shares of their mask seeds.
+// Only these members may send updates.
 type SharersFixed struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
 	Shares  [32]byte // digest of the sealed shares
-	Sharers []uint64 // one bit mask of members per group; 0 if the group is excluded
+	// Sharers has one bit mask per group, which selects the members that distributed their shares.
+	// The mask is 0 if the group is excluded from the round.
+	Sharers []uint64
 }
 
-// GroupsConfirmed records which groups' sums may be unmasked. The round's Charged record follows
-// it.
+// GroupsConfirmed records the groups whose members have signed the list of the group's survivors.
+// Only the sums of these groups may be unmasked. The round's Charged record comes next in the log.
 type GroupsConfirmed struct {
 	Job           string
 	Round         uint64
 	Attempt       uint32
 	Confirmations [32]byte // digest of the survivors' signatures
-	// Survivors has one bit mask per group, of the members whose updates were accepted. The mask is
-	// 0 if the group did not confirm.
+	// Survivors has one bit mask per group, which selects the members whose updates were accepted.
+	// The mask is 0 if the group did not confirm its list of survivors.
 	Survivors []uint64
 }
 
@@ -70,27 +76,32 @@ type GroupsCounted struct {
 	Round   uint64
 	Attempt uint32
 	Groups  []uint32 // group numbers, in ascending order
-	LeftOut []string // nodes whose updates were accepted but whose group was not counted, sorted
+	// LeftOut lists, in sorted order, the nodes whose updates were accepted but are missing from
+	// the sum because their group was excluded.
+	LeftOut []string
 	// Sets lists, for each entry in Groups, the fixed sets whose evaluations are included in the
 	// RoundClosed record. It is empty if no evaluations are included.
 	Sets [][]uint64
 }
 
-// RoundVoid follows the RoundAbandoned record of a masked training round whose sum may already have
-// been unmasked. The model is unchanged, and the job continues with the next round number.
+// RoundVoid records that an abandoned masked round will not be attempted again, because its sum may
+// already have been unmasked. It follows the RoundAbandoned record. The model is unchanged, and the
+// job continues with the next round number.
 type RoundVoid struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	Skipped bool // true if the round was unmasked before a restore that lost the record of its charge
+	// Skipped is true if the round was unmasked before a restore from a backup, and the restore
+	// lost the round's Charged record.
+	Skipped bool
 }
 
-// GroupName returns the name of a group as it appears in Incident.Node for ReasonGroupSum. It is
-// never a valid node name.
+// GroupName returns a name such as "group 2". When a group's sum fails verification, the incident
+// has this name in its Node field. No node can have such a name.
 func GroupName(number int) string { return fmt.Sprintf("group %d", number) }
 
-// Members returns the names of each group's members, given the round's cohort. It skips invalid
-// entries, which Check rejects.
+// Members returns the names of each group's members, given the round's cohort. It skips nodes with
+// an invalid group number; Check rejects such records.
 func (r *GroupsFixed) Members(cohort []string) [][]string {
 	members := make([][]string, len(r.Groups))
 	for i, g := range r.GroupOf[:min(len(r.GroupOf), len(cohort))] {

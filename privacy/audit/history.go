@@ -11,35 +11,43 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// history is the state obtained by replaying a log from its first record. Its methods check each
-// record against the rules of the coordinators' replicated state machine, as far as the records
-// alone allow. The rules for rounds and releases are in rounds.go.
+// history is the verifier's state after replaying a log from its first record. Its methods check
+// that each record follows the rules that the coordinators must obey. They can check only the rules
+// for which the log contains enough information. The rules for rounds and releases are in
+// rounds.go.
 type history struct {
-	genesis  *Genesis
-	root     *x509.Certificate            // current root certificate
-	roots    []RootReport                 // all roots, oldest first
-	officers map[[32]byte]bool            // officers' keys; false if replaced
+	genesis *Genesis
+	root    *x509.Certificate // current root certificate
+	roots   []RootReport      // all roots, oldest first
+	// officers holds the fingerprint of every officer key ever admitted. The value is false if the
+	// key has been replaced.
+	officers map[[32]byte]bool
 	keys     map[string]ed25519.PublicKey // current coordinators' public keys
 	voters   map[string][][]byte          // current coordinators' certificates
-	epochs   map[string]uint64            // last epoch that each coordinator announced
-	tokens   map[string]*tokenHistory     // all created tokens, by id
-	// tokenUses counts, for each public key, the single-use tokens that were redeemed with that
-	// key. Tokens that have already been reported as reused are not counted.
+	epochs   map[string]uint64            // number of each coordinator's latest epoch key
+	tokens   map[string]*tokenHistory     // all join tokens ever created, by id
+	// tokenUses counts the single-use join tokens that each public key has redeemed. It is used to
+	// check incidents that report a reused token. Each such incident decrements the count, so a
+	// token can be reported only once.
 	tokenUses map[string]int
 	nodes     map[string]*Enrolled // enrolled nodes
 	revoked   map[string]bool      // revoked nodes
-	issuers   map[string][]byte    // issuing certificates of coordinators that joined
+	// issuers holds the certificate with which each coordinator issues other certificates, keyed by
+	// name. The genesis record has none for the initial coordinators.
+	issuers map[string][]byte
 	// revokedCerts holds the fingerprints of revoked certificates and of removed coordinators'
 	// certificates.
 	revokedCerts map[string]bool
-	joins        map[string]*JoinRequested // pending requests to join
+	joins        map[string]*JoinRequested // pending requests to become a coordinator, by name
 	jobs         map[string]*jobHistory
 	models       map[string]uint64 // last released version of each model
 	releases     map[releaseKey]*Released
 	canaries     map[string]uint64 // version of each model's canary release
-	announced    *RolledOut        // rollout that is waiting for its Released record, or nil
-	// updates holds the digests of all counted updates. A digest covers the attempt and the node,
-	// so the same digest must never be counted twice in the whole log.
+	// announced is set while a RolledOut record has announced a new release and the Released record
+	// has not yet followed.
+	announced *RolledOut
+	// updates holds the digests of all accepted updates. An update's digest depends on its attempt
+	// and its node, so no digest may be accepted twice in the whole log.
 	updates  map[[32]byte]bool
 	closed   int // number of closed rounds
 	masked   maskedTotals
@@ -47,34 +55,49 @@ type history struct {
 	dates    dates
 	before   [][]byte // records before the current one
 
-	protocol uint32               // last recorded protocol version; 0 if there is none
-	newest   map[string]*Released // each model's last release with a published variant
+	protocol uint32 // last recorded protocol version; 0 if there is none
+	// newest holds the latest release of each model, ignoring releases that have no published
+	// variant.
+	newest map[string]*Released
 
-	day        int64                 // the log's last date, in days since 1970
-	previous   Record                // the record before the current one
-	attributed bool                  // true once the log contains an Acted record
-	certified  map[[32]byte][]string // fingerprints of the known certificates for each person's key
-	withdrawn  map[string]bool       // revoked nodes that withdrew voluntarily
+	day      int64  // the log's last date, in days since 1970
+	previous Record // the record before the current one
+	// attributed is true once the log contains an Acted record. From then on, every action by a
+	// person needs such a record.
+	attributed bool
+	// certified maps the fingerprint of a person's key to the fingerprints of that key's
+	// certificates in the log.
+	certified map[[32]byte][]string
+	withdrawn map[string]bool // revoked nodes that withdrew voluntarily
 
-	enrolledAgain map[string]bool // nodes that re-enrolled, so their labels may have changed
+	// enrolledAgain holds the nodes that have enrolled more than once. Their node labels may have
+	// changed in the process.
+	enrolledAgain map[string]bool
 
-	ledger   Ledger
-	capDelta string // delta of the cap, as written in the policy
-	// uncharged holds the private jobs that still need a WrittenOff record, which charges for the
-	// rounds that a restore may have lost.
+	ledger Ledger
+	// capDelta is the delta of the federation's cap on epsilon, as the officer's policy states it.
+	capDelta string
+	// uncharged holds the private jobs that were running in a restored backup and have no
+	// WrittenOff record yet. That record spends the privacy budget of the rounds that the restore
+	// may have lost. No round may open while this map is not empty.
 	uncharged        map[string]bool
-	approvalRequired bool   // whether every job needs an approval
-	masks            Masks  // minimum secure aggregation that officers require of each round
-	lastDecision     uint64 // number of the last officer decision
+	approvalRequired bool // whether every job needs an approval
+	// masks holds the weakest secure aggregation settings that the officers' policy allows.
+	masks        Masks
+	lastDecision uint64 // number of the last officer decision
 
-	orders   Orders
-	recalled map[[32]byte]bool // recalled blobs; nil until the first recall
-	weights  weightsIndex      // nil until the first Weights record
+	orders Orders
+	// recalled holds the digests of the model files that were recalled. It is nil until the first
+	// recall order.
+	recalled map[[32]byte]bool
+	// weights maps the digest of a model file to the digest of its weights. It is nil until the
+	// first Weights record.
+	weights weightsIndex
 }
 
-// replay checks each record in turn against the rules of the log. An error gives the index of the
-// invalid record. The returned history includes all records before that one, and its genesis is nil
-// if the first record is invalid.
+// replay checks each record in turn against the rules of the log. If a record is invalid, the error
+// gives its index, and the returned history includes only the records before it. The history's
+// genesis field is nil if the first record is invalid.
 func replay(records [][]byte) (*history, error) {
 	h := &history{
 		keys: map[string]ed25519.PublicKey{}, voters: map[string][][]byte{}, epochs: map[string]uint64{},
@@ -209,8 +232,8 @@ func (h *history) createToken(r *TokenCreated) error {
 	return nil
 }
 
-// useToken checks that a token can be redeemed for the role and key, and records one use. Its
-// errors are phrased to follow the word "with".
+// useToken checks that a join token can be redeemed for the role and key, and records one use. Its
+// errors complete a sentence such as "node north enrolled with ...".
 func (h *history) useToken(id string, role seal.Role, key []byte) error {
 	token := h.tokens[id]
 	switch {
@@ -226,7 +249,9 @@ func (h *history) useToken(id string, role seal.Role, key []byte) error {
 		return fmt.Errorf("token %s and an invalid key of %d bytes", id, len(key))
 	}
 	token.left--
-	if token.uses == 1 { // reuse of a single-use token can be recorded as an incident
+	// Remember which key redeemed a single-use token, so that a later incident about the token's
+	// reuse can be checked.
+	if token.uses == 1 {
 		h.tokenUses[string(key)]++
 	}
 	return nil
@@ -234,8 +259,8 @@ func (h *history) useToken(id string, role seal.Role, key []byte) error {
 
 func (h *history) enrol(r *Enrolled) error {
 	if old := h.nodes[r.Node]; old != nil && (h.revoked[r.Node] || !bytes.Equal(old.Key, r.Key)) {
-		// Re-enrolment is allowed only with the same key, for a node that returns after a long
-		// absence.
+		// A node may enrol again, for example after a long absence, but only if it keeps its key
+		// and has not been revoked.
 		return fmt.Errorf("node %s enrolled twice", r.Node)
 	}
 	for name := range h.revoked {
@@ -253,8 +278,9 @@ func (h *history) enrol(r *Enrolled) error {
 	return nil
 }
 
-// incident checks a record of a rejected update, which may be written after the attempt has ended.
-// After a node's first incident in an attempt, only more severe incidents may be recorded.
+// incident checks an Incident record, such as one for a rejected update. The record may be written
+// after the attempt has ended. If the node already has an incident in that attempt, the new
+// incident must be more severe.
 func (h *history) incident(r *Incident) error {
 	if r.Reason == ReasonTokenReuse {
 		return h.tokenReused(r)

@@ -13,7 +13,7 @@ import (
 // KeptHead is a signed log head, saved with everything that is needed to verify it years later.
 type KeptHead struct {
 	Head   Head
-	Roster Roster // the coordinators, a majority of which signed Head
+	Roster Roster // Roster lists the coordinators. A majority of them signed Head.
 	TimeMS int64  // when Head was verified, according to the verifier's clock
 }
 
@@ -37,10 +37,12 @@ type KeptHeads struct {
 	Newest KeptHead
 	Root   string // fingerprint of the root that Newest was verified with
 	// Proves is true once the federation has used protocol version 3. From then on, coordinators
-	// must provide consistency proofs.
+	// must prove to the node that each new log head extends the saved one.
 	Proves bool
 	Fork   []KeptHead // two conflicting heads if a fork was detected; otherwise empty
-	Lost   []KeptHead // heads whose records were lost in restores, oldest first
+	// Lost holds earlier log heads, oldest first. Each covers records that were lost when the
+	// coordinators were restored from a backup.
+	Lost []KeptHead
 }
 
 // MaxLostHeads is the maximum length of KeptHeads.Lost.

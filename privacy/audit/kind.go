@@ -2,7 +2,7 @@ package audit
 
 import "fmt"
 
-// Kind is the type of a record. Numbers are never reused.
+// Kind identifies the type of a log record. The number of a kind is never reused for another type.
 type Kind uint64
 
 // Kinds of records.

@@ -13,42 +13,51 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Ledger tracks the privacy budget that each private job has spent, per node and per day of rows.
-// Costs are Rényi divergences, which compose by addition at each order (Mironov 2017, Proposition
-// 1). Spent budget is never refunded.
+// Ledger tracks the privacy budget that each private job has spent on each node. For jobs with a
+// window, it tracks the rows of each day separately. Costs are Rényi divergences, which compose by
+// addition at each order (Mironov 2017, Proposition 1). Spent budget is never refunded.
 //
 // The coordinators and the verifier compute the same ledger, using only integer arithmetic. Read
 // modifies the ledger in place. All other methods that change it return a new ledger.
 type Ledger struct {
 	Accounts map[string]*Account `json:",omitempty"` // keyed by job name; includes deleted jobs
-	// Cap is the maximum that a row may spend over all jobs, at each Rényi order. It is empty if
-	// there is no cap.
+	// Cap is the maximum privacy budget that a row may spend over all jobs, with one value per
+	// Rényi order. It is empty if there is no such limit.
 	Cap []int64 `json:",omitempty"`
-	// Filter is true from protocol version 3 on. The cap is then enforced by a privacy filter at a
-	// single Rényi order; see dp.Account.Affords.
+	// Filter is true from protocol version 3 on. Each node's spending is then compared with Cap at
+	// a single Rényi order, so that the cap holds even if jobs are chosen based on earlier results.
+	// This is known as a privacy filter; see dp.Account.Affords.
 	Filter bool `json:",omitempty"`
-	// First maps each node to the first job that charged it. A node has no entry if two jobs had
-	// already charged it when the Filter field became true.
+	// First maps each node to the first job in which it spent privacy budget. That job determines
+	// the Rényi order at which Cap is enforced for the node. A node is omitted if it had already
+	// spent budget in two or more jobs when the Filter field became true.
 	First map[string]string `json:",omitempty"`
 	// Successions lists the nodes that took over another node's rows, in log order.
 	Successions []Succession `json:",omitempty"`
 
 	// The remaining fields are not stored. They are derived from the fields above and the log's
 	// dates.
-	totals map[string]*total // by node; nil until needed
-	day    dp.Day            // the log's last date
-	lost   dp.Window         // days from the last date in a backup to the day it was restored
+	// totals caches each node's spending over all jobs, keyed by node name. It is nil until it is
+	// first needed.
+	totals map[string]*total
+	day    dp.Day // the log's last date
+	// lost is the range of days whose records the latest restore may have lost. It runs from the
+	// last date in the backup to the day of the restore.
+	lost dp.Window
 }
 
-// total is a node's running total of spent budget over all jobs. Nodes with the same history share
-// one total, so a round computes each distinct new total only once.
+// total is the privacy budget that a node has spent over all jobs. Nodes that took part in the same
+// rounds share one total. When a round opens, the new total is therefore computed once for all of
+// them.
 type total struct {
 	dp.Account
 	jobs int
 	// unshared is true if Read created this total for a single node and may modify it in place. All
 	// other totals are immutable.
 	unshared bool
-	days     *Days // if unshared, the Days value that belongs only to this node
+	// days holds per-day counts that belong to this node alone and may be modified in place. It is
+	// used only if unshared is true.
+	days *Days
 }
 
 var nothingPaid total
@@ -58,8 +67,8 @@ func (l Ledger) IsZero() bool {
 	return len(l.Accounts)+len(l.Cap)+len(l.Successions) == 0 && !l.Filter
 }
 
-// Open validates a ledger that was decoded from JSON and returns it with its running totals
-// computed. day is the log's last date.
+// Open validates a ledger that was decoded from JSON. It returns the ledger with each node's total
+// spending recomputed, because the totals are not stored. The day argument is the log's last date.
 func (l Ledger) Open(day dp.Day) (Ledger, error) {
 	if n := len(l.Cap); n != 0 && n != dp.Orders {
 		return l, fmt.Errorf("the ledger's cap has the wrong number of Rényi orders (%d)", n)
@@ -81,8 +90,8 @@ func (l Ledger) Open(day dp.Day) (Ledger, error) {
 	return l.On(day), nil
 }
 
-// isConsistent reports whether Window is valid and Days matches it. With a window, Days must have
-// an entry for exactly the nodes in Paid. Without one, Days must be empty.
+// isConsistent reports whether a decoded account is well formed. Window must be within its limits.
+// If the job has a window, Days must have the same keys as Paid. Otherwise Days must be empty.
 func (a *Account) isConsistent() bool {
 	if a.Window < 0 || a.Window > mechanism.MaxWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
 		return false
@@ -95,7 +104,7 @@ func (a *Account) isConsistent() bool {
 	return true
 }
 
-// sum recomputes the running totals of all nodes.
+// sum recomputes the privacy budget that each node has spent over all jobs.
 func (l *Ledger) sum() {
 	l.totals = nil
 	for _, a := range l.Accounts {
@@ -109,7 +118,8 @@ func (l *Ledger) sum() {
 
 func (l *Ledger) sumOf(node string) *total {
 	t := new(total)
-	for _, a := range l.Accounts { // costs are never negative, so the iteration order does not matter
+	// The map's random iteration order does not affect the sum, because costs are never negative.
+	for _, a := range l.Accounts {
 		if _, paid := a.Paid[node]; paid {
 			t.Account, t.jobs = t.Add(a.Of(node)), t.jobs+1
 		}
@@ -124,14 +134,16 @@ func (l *Ledger) total(node string) *total {
 	switch t := l.totals[node]; {
 	case t != nil:
 		return t
-	case l.totals == nil: // no node has been charged, or the caller built the Ledger directly
+	// The totals have not been computed. Either no node has spent any budget, or the caller built
+	// the Ledger without calling Open.
+	case l.totals == nil:
 		return l.sumOf(node)
 	}
 	return &nothingPaid
 }
 
-// On returns a copy of the ledger that treats rounds as opening on the given day. By default,
-// rounds open on the log's last date.
+// On returns a copy of the ledger that uses the given day as the current date. The date determines
+// which rows a job with a window reads. By default, the ledger uses the log's last date.
 func (l Ledger) On(day dp.Day) Ledger {
 	l.day = day
 	return l
@@ -140,12 +152,14 @@ func (l Ledger) On(day dp.Day) Ledger {
 // Of returns the budget that a node has spent over all jobs, by period.
 func (l Ledger) Of(node string) dp.Account { return l.total(node).Clone() }
 
-// Spent returns the budget that a node has spent over all jobs. At each Rényi order, it is the
-// maximum over all periods.
+// Spent returns the privacy budget that a node has spent over all jobs. Rows that arrived on
+// different days may have spent different amounts, so the result is the maximum at each Rényi
+// order.
 func (l Ledger) Spent(node string) dp.Price { return l.total(node).Most() }
 
-// Refuses returns a description of the limit that a node would exceed by participating in a round
-// of a job, or "" if it would exceed none. Round 0 is treated as the statistics round.
+// Refuses checks whether a node has enough privacy budget left to participate in a round of a job.
+// It returns "" if so, and otherwise a description of the limit that the node would exceed. Round 0
+// is treated as the statistics round.
 func (l Ledger) Refuses(job, node string, round uint64) string {
 	return l.RefusesKind(job, node, round, round == 0)
 }
@@ -159,7 +173,8 @@ func (l Ledger) RefusesKind(job, node string, round uint64, statistics bool) str
 	return l.refuses(a, l.payer(a, node), pricedRound{round, statistics}, l.filter())
 }
 
-// filter returns the privacy filter for the cap, or the zero value if there is no cap.
+// filter returns the check that enforces the federation's cap on epsilon. It returns the zero value
+// if there is no cap.
 func (l *Ledger) filter() (f dp.Filter) {
 	if len(l.Cap) > 0 {
 		f = dp.NewFilter((*dp.Price)(l.Cap))
@@ -167,8 +182,8 @@ func (l *Ledger) filter() (f dp.Filter) {
 	return f
 }
 
-// refusesAny is like Refuses for a whole cohort. It returns the first node that would exceed a
-// limit, and that limit.
+// refusesAny checks whether every node in a round's cohort has enough privacy budget left. It
+// returns the first node that does not, and a description of the limit that this node would exceed.
 func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
 	a, allowed, filter := l.Accounts[r.Job], map[payer]bool{}, l.filter()
 	if a == nil {
@@ -187,8 +202,8 @@ func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
 	return "", ""
 }
 
-// payer holds all the state that determines what a job charges a node, and whether the charge is
-// allowed.
+// payer holds a node's spent privacy budget, both in one job and over all jobs. Two nodes with
+// equal payer values are charged the same for a round, and reach the same limits.
 type payer struct {
 	nodeAccount
 	total *total
@@ -198,8 +213,9 @@ func (l *Ledger) payer(a *Account, node string) payer {
 	return payer{a.nodeAccount(node), l.total(node)}
 }
 
-// isFirstJob reports whether the job is about to be recorded as the node's first job. A node's
-// first job determines the Rényi order at which the cap is enforced for that node.
+// isFirstJob reports whether the job that is being charged should now be recorded as the node's
+// first private job. The first job determines the Rényi order at which the federation's cap on
+// epsilon is enforced for that node.
 func (l *Ledger) isFirstJob(p payer) bool {
 	only := p.total.jobs == 0 || p.total.jobs == 1 && p.entered
 	return l.Filter && only && p.total.First == dp.Price{}
@@ -216,7 +232,9 @@ func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filte
 		return ""
 	}
 	price, paid := &a.Round, &p.total.Account
-	if b.entry { // otherwise the bill is for one round
+	// The attempt also incurs the cost of the statistics round. Without that cost, the price is
+	// that of one training round.
+	if b.entry {
 		cost := a.Cost(b.rounds)
 		price = &cost
 	}
@@ -293,8 +311,9 @@ func (l *Ledger) read(r Record, inPlace bool) {
 	}
 }
 
-// charge charges every node that a round invites, whether or not its update is counted, because
-// coordinators can read an update as soon as it is sent.
+// charge adds the privacy cost of a round to every invited node when the round opens. It does not
+// wait until a node's update is accepted, because coordinators can read an update as soon as it is
+// sent.
 func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 	l.edit(r.Job, r.Cohort, inPlace, func(a *Account, s nodeAccount, paid *dp.Account) nodeAccount {
 		s = a.pay(s, paid, a.attemptBill(s, r.priced(), l.day))
@@ -308,8 +327,9 @@ func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 	})
 }
 
-// writeOff charges the rounds that may have run after a backup was taken, up to the job's budget.
-// If one of these rounds runs again, it is charged again.
+// writeOff handles a restore from a backup. It spends the privacy budget of all rounds that may
+// have run after the backup was taken, up to the job's limit. If one of these rounds runs again, it
+// is charged again.
 func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
 	l.edit(r.Job, nodes, inPlace, func(a *Account, s nodeAccount, paid *dp.Account) nodeAccount {
@@ -322,8 +342,9 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	})
 }
 
-// edit applies the change function to the given nodes' accounts in a job. Nodes that have the same
-// history share one call of the function.
+// edit calls the change function to update the privacy budget that the given nodes have spent in a
+// job. For nodes that share the same spending so far, it calls the function once and reuses the
+// result.
 func (l *Ledger) edit(
 	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount,
 		*dp.Account) nodeAccount,
@@ -368,8 +389,8 @@ func (l *Ledger) edit(
 	}
 }
 
-// writable returns a payer whose running total and per-day counts are safe to modify. It copies
-// them if another node may share them, or if inPlace is false.
+// writable returns a version of p whose spending can safely be modified. It copies the node's total
+// and its per-day counts if another node may share them, or if inPlace is false.
 func (p payer) writable(a *Account, inPlace bool) payer {
 	if !inPlace || !p.total.unshared {
 		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, unshared: inPlace}

@@ -11,7 +11,7 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// MarkSize is the length of a release's mark, in bytes.
+// MarkSize is the length in bytes of the hash that Mark returns.
 const MarkSize = 6
 
 // Mark returns a short hash that identifies a release. Every prediction id starts with this mark,
@@ -25,10 +25,10 @@ func Mark(model string, version uint64) [MarkSize]byte {
 	return [MarkSize]byte(sum[:])
 }
 
-// Lineage records which rounds and initial models each release in a verified log derives from. A
-// round is included if the released model depends on its sum. Evaluation rounds are excluded,
-// because they only choose among models. A file supplied by an operator is treated as deriving from
-// the first model in the log that has the same weights.
+// Lineage records the rounds and initial models that each release in a verified log derives from. A
+// round is included if its updates affected the released model. Evaluation rounds are excluded,
+// because they only choose among models. An operator may supply a model file with the same weights
+// as models in the log. Such a file is treated as deriving from the earliest of those models.
 type Lineage struct {
 	Releases []*Released // in log order
 
@@ -36,34 +36,43 @@ type Lineage struct {
 	rollbacks map[releaseKey]uint64 // the earlier version that each rollback restores
 	weights   weightsIndex
 	all       []*ancestor // in log order
-	files     []*ancestor // operators' files without a known origin
-	models    map[jobModel]*ancestor
+	// files holds the model files that operators supplied and whose weights match no earlier model
+	// in the log.
+	files  []*ancestor
+	models map[jobModel]*ancestor
 }
 
 // ancestor is a model that a job produced or was given as its initial model.
 type ancestor struct {
-	parent *ancestor // nil for a randomly initialised model or an external file
+	// parent is the model that this model derives from. It is nil for a randomly initialised model,
+	// and for a supplied file of unknown origin.
+	parent *ancestor
 	root   *ancestor // first model in the chain of parents
 	index  int       // index in Lineage.all
 	blob   [32]byte
 	job    string
 	round  uint64
-	day    dp.Day      // day on which the round closed
-	nodes  []string    // nodes whose updates produced the model
-	given  *StartModel // set if the model was supplied rather than produced by a round
-	origin *Origin     // set if the supplied file has the weights of an earlier model in the log
+	day    dp.Day   // day on which the round closed
+	nodes  []string // nodes whose updates produced the model
+	// given is set if the job received this model as its initial model. It is nil if a round
+	// produced the model.
+	given  *StartModel
+	origin *Origin // set if the supplied file has the weights of an earlier model in the log
 
 	initial  bool // true for the untrained model that a statistics round produced
 	released bool
-	// unknown is true if the log lacks the weights digest of a file that could have been
-	// downloaded: this model or one of its variants.
+	// unknown is true if someone could have downloaded this model or one of its variants, but the
+	// log has no digest of that file's weights. Copies of the model then cannot be recognised.
 	unknown bool
 }
 
-// Origin is the release or round that first had the weights of an operator's file.
+// Origin identifies where a model file supplied by an operator came from. It is the first release
+// or round in the log that has the same weights as the file.
 type Origin struct {
-	Release *Released // nil for a round's model that had not been released at that time
-	Variant string    // name of the variant of Release
+	// Release is nil if the weights match the model of a round that had not been released when the
+	// file was supplied.
+	Release *Released
+	Variant string // name of the variant of Release
 	Job     string
 	Round   uint64
 
@@ -80,11 +89,15 @@ type jobModel struct {
 // lineageReader holds the temporary state that LineageOf needs while reading a log.
 type lineageReader struct {
 	*Lineage
-	day     dp.Day
-	origins map[[32]byte]*Origin // keyed by weights digest
+	day dp.Day
+	// origins holds the first release or round with a given set of weights, keyed by the digest of
+	// the weights.
+	origins map[[32]byte]*Origin
 	latest  map[string]*ancestor // the newest model of each job
-	starts  map[string][32]byte  // RunPlanned.Start of each job's last run from scratch
-	open    map[string]*ancestor // each job's open round
+	// starts holds, for each job, the digest of the model that initialised its latest run from
+	// scratch (RunPlanned.Start).
+	starts map[string][32]byte
+	open   map[string]*ancestor // each job's open round
 }
 
 // LineageOf builds the Lineage from the records of a verified log.
@@ -118,7 +131,8 @@ func (l *lineageReader) read(record Record) {
 		}
 	case *RoundOpened:
 		if l.latest[r.Job] == nil && l.origins[l.weights.model(r.Model)] != nil {
-			// an external trainer's initial model appears only here
+			// A job with an external trainer may have no StartModel record. Its initial model then
+			// appears only in the record that opens its first round.
 			l.addStartModel(&StartModel{Job: r.Job, Blob: r.Model})
 		}
 		l.open[r.Job] = &ancestor{parent: l.parentOf(r), job: r.Job, round: r.Round,
@@ -173,12 +187,15 @@ func (l *lineageReader) addStartModel(s *StartModel) {
 
 func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 	if a.round == 0 && a.parent == nil && l.origins[l.weights.model(blob)] != nil {
-		// In a job with a schema, this is where an external trainer's initial model first appears.
+		// If a job has both a schema and an external trainer, its initial model first appears in
+		// the log as the result of round 0.
 		l.addStartModel(&StartModel{Job: a.job, Blob: blob})
 		a.parent = l.latest[a.job]
 	}
 	l.keep(blob, a)
-	if a.initial { // not an origin: every job with the same seed may produce this model
+	// Every job with the same seed may produce the same untrained model. It is therefore not
+	// recorded as the origin of later files with the same weights.
+	if a.initial {
 		return
 	}
 	a.unknown = !l.weights.knows(blob)
@@ -195,8 +212,8 @@ func (l *lineageReader) keep(blob [32]byte, a *ancestor) {
 	l.models[jobModel{a.job, blob}], l.latest[a.job], l.all = a, a, append(l.all, a)
 }
 
-// find returns the job's model with the given blob digest. For an unknown blob it returns the job's
-// newest model, so that the lineage misses no round.
+// find returns the job's model whose file has the given digest. If the digest is unknown, find
+// returns the job's newest model, so that no round that may have contributed is missed.
 func (l *lineageReader) find(job string, blob [32]byte) *ancestor {
 	if a := l.models[jobModel{job, blob}]; a != nil {
 		return a
@@ -216,8 +233,9 @@ func (l *lineageReader) release(r *Released) {
 	}
 }
 
-// recordVariants records the release as the origin of each variant whose weights are new to the
-// log.
+// recordVariants remembers the weights of a release's variants, so that a file with the same
+// weights can later be traced to this release. Weights that the log has already attributed to
+// another release or model keep their earlier origin.
 func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	if a == nil {
 		return
@@ -232,9 +250,10 @@ func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	}
 }
 
-// mayBeCopyOf yields the earlier models of which an operator's file could be a copy. A copy cannot
-// be ruled out if the log lacks the weights digest of either the file or the earlier model. It
-// yields nothing unless the argument is an operator's file of unknown origin.
+// mayBeCopyOf takes a model file that an operator supplied and whose origin is unknown. It yields
+// the earlier models of which the file could be a copy. That is possible whenever the log lacks the
+// digest of the weights of either the file or the earlier model. For any other argument, it yields
+// nothing.
 func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 	return func(yield func(*ancestor) bool) {
 		if file == nil || file.given == nil || file.parent != nil {
@@ -257,14 +276,17 @@ func (l *Lineage) RolledBackTo(r *Released) uint64 {
 
 // Training describes one job's contribution to a release.
 type Training struct {
-	Job      string
-	Rounds   []uint64       // ascending; the first may be a statistics round
+	Job string
+	// Rounds lists the contributing rounds in ascending order. The first may be a statistics round.
+	Rounds   []uint64
 	From, To dp.Day         // days on which the first and the last of Rounds closed
 	Nodes    map[string]int // number of Rounds that each node contributed to
 	Start    *StartModel    // the initial release or file; nil for a randomly initialised model
-	Origin   *Origin        // origin of the initial file; nil if unknown
-	// Doubtful is true if the initial file may be a copy of an earlier model. This cannot be
-	// decided, because the log lacks the digests of some models' weights.
+	// Origin is the earlier release or round with the same weights as the job's initial file. It is
+	// nil if none is known.
+	Origin *Origin
+	// Doubtful is true if the job's initial file may or may not be a copy of an earlier model. The
+	// log lacks the digests of some models' weights, so the models cannot be compared.
 	Doubtful bool
 }
 
@@ -301,7 +323,9 @@ type Contribution struct {
 // Learnt is a release that was trained on a given node's data.
 type Learnt struct {
 	*Released
-	Jobs map[string]Contribution // the node's contribution per job; releases may share this map
+	// Jobs holds the node's last contributing round in each job, keyed by job name. Several
+	// releases may share this map.
+	Jobs map[string]Contribution
 }
 
 // LearntFrom returns the releases that were trained on a node's data, either directly or through
@@ -311,9 +335,9 @@ func (l *Lineage) LearntFrom(node string) []Learnt { return l.Taught(node).Relea
 // Taught lists the releases that were trained on one node's data.
 type Taught struct {
 	Releases []Learnt
-	// Doubtful lists releases that may have been trained on the node's data. They derive from an
-	// operator's file, which may be a copy of an earlier model. Their Jobs field holds the node's
-	// contributions to those earlier models.
+	// Doubtful lists releases that may have been trained on the node's data. Each derives from a
+	// file that an operator supplied, and that file may be a copy of an earlier model. The Jobs
+	// field of each element holds the node's contributions to those earlier models.
 	Doubtful []Learnt
 
 	lineage *Lineage
@@ -323,7 +347,8 @@ type Taught struct {
 // Taught returns the releases that were, or may have been, trained on a node's data.
 func (l *Lineage) Taught(node string) Taught {
 	t := Taught{lineage: l, jobs: map[*ancestor]map[string]Contribution{}}
-	for _, a := range l.all { // parents come first
+	// l.all is in log order, so each model's parent has been processed before the model itself.
+	for _, a := range l.all {
 		jobs := t.jobs[a.parent]
 		if slices.Contains(a.nodes, node) {
 			jobs = map[string]Contribution{}

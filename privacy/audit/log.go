@@ -13,13 +13,15 @@ import (
 // same log. Logs with a common prefix share the memory for that prefix. The zero Log is empty.
 type Log struct {
 	records leaves
-	hashes  chunked[tlog.Hash] // in tlog's storage order
+	hashes  chunked[tlog.Hash] // hashes of the Merkle tree, in package tlog's storage order
 }
 
-// chunkLen is the number of elements per chunk, and so the maximum number that one append copies.
+// chunkLen is the number of elements in each chunk of a chunked vector. An append copies only the
+// last chunk, so it copies at most this many elements.
 const chunkLen = 256
 
-// chunked is a persistent vector: full chunks are shared, and the last one is copied on append.
+// chunked is an immutable vector that is stored in chunks. Appending returns a new vector, which
+// shares the full chunks with the original and has its own copy of the last chunk.
 type chunked[T any] struct {
 	full [][]T
 	last []T
@@ -47,7 +49,7 @@ func (c chunked[T]) append(x T) chunked[T] {
 	return chunked[T]{full: full}
 }
 
-// add appends in place. The vector must not be shared.
+// add appends x by modifying the vector in place. No copy of the vector may be in use.
 func (c *chunked[T]) add(x T) {
 	if c.last == nil {
 		c.last = make([]T, 0, chunkLen)
@@ -155,7 +157,8 @@ func (l Log) RootAt(size uint64) ([32]byte, error) {
 	return h, err
 }
 
-// snapshot is the JSON representation of a Log in snapshots. Root serves as a checksum.
+// snapshot is the JSON representation of a Log. Root is the Merkle root of the records, and serves
+// as a checksum.
 type snapshot struct {
 	Records [][]byte
 	Root    []byte

@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// step is the last secure aggregation step that was recorded for a masked attempt.
+// step identifies how far secure aggregation has progressed in an attempt. It advances with each of
+// the records GroupsFixed, SharersFixed, GroupsConfirmed and GroupsCounted.
 type step int
 
 const (
@@ -24,11 +25,15 @@ type maskedAttempt struct {
 	groups []groupHistory
 	places map[string]memberIndex // position of each member, by node name
 
-	inSets, whole bool // see GroupsFixed; whole is always true for tree models
-	evaluated     bool // true if the evaluations of at least one set were counted
+	// inSets is true if the attempt sums evaluations and statistics over fixed sets of nodes. whole
+	// is true if each group is exactly one fixed set, which is always the case for tree models.
+	inSets, whole bool
+	// evaluated is true if the round's result includes the evaluations of at least one fixed set.
+	evaluated bool
 }
 
-// memberIndex is the index of a node's group, and its index in that group.
+// memberIndex locates a node in a masked round. It holds the index of the node's group, and the
+// node's index within that group.
 type memberIndex struct{ group, member int }
 
 type groupHistory struct {
@@ -50,8 +55,9 @@ func (g *groupHistory) names(set uint64) (names []string) {
 	return names
 }
 
-// isWholeGroup reports whether the sorted nodes either form exactly one of the job's fixed sets, or
-// belong to no fixed set.
+// isWholeGroup reports whether the given nodes can be summed together without splitting one of the
+// job's fixed sets. They must either be exactly one fixed set, or all be outside any fixed set. The
+// nodes must be sorted.
 func (j *jobHistory) isWholeGroup(nodes []string) bool {
 	for _, node := range nodes {
 		if fixed, ok := j.fixed[node]; ok {
@@ -61,13 +67,15 @@ func (j *jobHistory) isWholeGroup(nodes []string) bool {
 	return true
 }
 
-// viable reports whether a group's survivors may be unmasked.
+// viable reports whether the sum of a group's accepted updates may be unmasked. The number of
+// updates must reach the group's threshold. If the group is a fixed set, no member may be missing.
 func (j *jobHistory) viable(g *groupHistory) bool {
 	return bits.OnesCount64(g.survivors) >= g.threshold &&
 		(!j.last.masks.whole || j.isWholeGroup(g.names(g.survivors)))
 }
 
-// findMaskedAttempt is like findAttempt, but also checks that the attempt is masked and at step s.
+// findMaskedAttempt is like findAttempt, but also checks that the attempt uses secure aggregation
+// and that s is its last completed step.
 func (h *history) findMaskedAttempt(
 	what Record, job string, round uint64, attempt uint32, p phase, s step,
 ) (*jobHistory, *attemptHistory, error) {
@@ -83,7 +91,8 @@ func (h *history) findMaskedAttempt(
 	return j, a, a.checkStep(what, s)
 }
 
-// checkStep rejects a record if the attempt is masked and not at step s.
+// checkStep rejects a record that is out of order in a masked attempt. The attempt's last completed
+// step of secure aggregation must be s. Records of unmasked attempts always pass.
 func (a *attemptHistory) checkStep(what Record, s step) error {
 	if a.masks == nil || a.masks.step == s {
 		return nil
@@ -97,7 +106,8 @@ func (a *attemptHistory) errorf(what Record, format string, args ...any) error {
 		fmt.Errorf(format, args...))
 }
 
-// checkMinCohort rejects a step that leaves fewer nodes than the minimum cohort.
+// checkMinCohort rejects a record of a masked round if the given number of remaining nodes is below
+// the minimum cohort.
 func (a *attemptHistory) checkMinCohort(what Record, nodes int) error {
 	if int64(nodes) < int64(a.MinimumCohort) {
 		return a.errorf(what, "the groups have %d nodes, but the minimum cohort is %d",
@@ -182,8 +192,9 @@ func (a *attemptHistory) markSurvivors(r *BatchAccepted) error {
 	return nil
 }
 
-// checkViable checks the RoundCut record of a masked round. Together, the groups that can be
-// unmasked must have at least as many nodes as the minimum cohort.
+// checkViable checks that a masked round had enough usable updates when it stopped accepting more.
+// Only groups whose sums can be unmasked are counted. Together, they must have at least as many
+// nodes as the minimum cohort.
 func (j *jobHistory) checkViable(r *RoundCut) error {
 	a, total := j.last, 0
 	if err := a.checkStep(r, stepSharers); err != nil || a.masks == nil {
@@ -285,9 +296,10 @@ func (h *history) void(r *RoundVoid) error {
 	return nil
 }
 
-// mayRepeat reports whether a later run may compute a void round's sum again. This is safe if the
-// sum was over fixed sets. If the round's records were lost in a restore (RoundVoid.Skipped), the
-// log does not show the sets, so only the nodes can check them.
+// mayRepeat reports whether a later run may compute the sum of a void round again. That is allowed
+// only in a recurring job without differential privacy, and is safe only if the sum was over fixed
+// sets of nodes. If a restore lost the round's records (RoundVoid.Skipped), the log does not show
+// whether fixed sets were used. mayRepeat then leaves that check to the nodes.
 func (j *jobHistory) mayRepeat(r *RoundVoid) bool {
 	m := j.last.masks
 	return j.mayRecur() && !j.terms.Protects() && (r.Skipped || m.inSets && m.whole)

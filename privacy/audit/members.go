@@ -36,16 +36,17 @@ type JoinRequested struct {
 // certified both keys in the request.
 type CoordinatorApproved struct {
 	Coordinator Coordinator
-	Issuer      []byte // issuing certificate, DER
-	TimeMS      int64
+	// Issuer is the DER certificate with which the new coordinator issues other certificates.
+	Issuer []byte
+	TimeMS int64
 }
 
 // CoordinatorRemoved removes a coordinator. Its certificate becomes invalid.
 type CoordinatorRemoved struct{ Name string }
 
-// JobControlled records an action on a job, such as pausing or continuing it. Spec is the digest of
-// the job's specification after the action; it changes only if the number of rounds changes. Rounds
-// is the number of rounds added.
+// JobControlled records an action on a job, such as pausing or continuing it. Rounds is the number
+// of rounds that the action adds. Spec is the digest of the job's specification after the action.
+// The digest changes only if the number of rounds changes.
 type JobControlled struct {
 	Job, Action string
 	Rounds      uint64
@@ -163,13 +164,16 @@ func (h *history) remove(r *CoordinatorRemoved) error {
 	delete(h.keys, r.Name)
 	delete(h.voters, r.Name)
 	delete(h.issuers, r.Name)
-	delete(h.epochs, r.Name) // a future coordinator with this name will have different keys
+	// Discard the coordinator's last epoch number. A future coordinator with the same name will
+	// have different keys.
+	delete(h.epochs, r.Name)
 	return nil
 }
 
-// CheckApproval checks that the root had certified the two keys in the named coordinator's join
-// request, as of the given time. The certificate chain must certify the coordinator's own key. The
-// issuer argument is a constrained issuing certificate, and must certify issuerKey.
+// CheckApproval checks the certificates of a machine that is approved as a coordinator. The root
+// must have certified both keys from the join request, and the certificates must be valid at the
+// given time. The chain argument certifies the coordinator's own key. The issuer argument is a
+// constrained CA certificate for issuerKey, with which the coordinator issues other certificates.
 func CheckApproval(
 	root *x509.Certificate, name string, key, issuerKey []byte, chain [][]byte, issuer []byte,
 	now time.Time,

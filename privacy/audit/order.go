@@ -19,7 +19,9 @@ import (
 // Values of Order.Action.
 const (
 	OrderRecall = "recall" // all nodes stop serving a release and destroy it
-	OrderErase  = "erase"  // the listed nodes erase the customer whose id is in the blob Order.Secret
+	// OrderErase makes the listed nodes erase one customer's rows. The customer's id is in the blob
+	// that Order.Secret identifies.
+	OrderErase = "erase"
 )
 
 const domainOrder = "choir/order/v1"
@@ -29,21 +31,25 @@ const domainOrder = "choir/order/v1"
 // coordinator.
 type Order struct {
 	Cluster string
-	Number  uint64 // see Orders.Next
+	Number  uint64 // sequence number; see Orders.Next
 	Action  string
 	Reason  string
 
-	// Model, Version, Job and Blobs are set for a recall. They identify the release, its job and
-	// the blob of each variant. Job and Blobs are empty if a restore has lost the release.
+	// Model, Version, Job and Blobs are set for a recall order. They identify the release, the job
+	// that created it, and the file of each variant. Job and Blobs are empty if the release is
+	// missing from the log because the coordinators were restored from an older backup.
 	Model   string
 	Version uint64
 	Job     string
 	Blobs   [][32]byte
 
-	Nodes  []string // for an erasure: the nodes that must erase, sorted
-	Secret [32]byte // for an erasure: id of the blob with the owner's id, which is kept out of the log
-	// Repeats is, for an erasure, the number of the first order for the same customer, or 0 if this
-	// is the first. Only the signer can know that both orders refer to the same customer.
+	Nodes []string // Nodes lists, in sorted order, the nodes that must carry out an erasure order.
+	// Secret is set for an erasure order. It is the digest of the blob that contains the customer's
+	// id. The id itself is kept out of the log.
+	Secret [32]byte
+	// Repeats is set if an erasure order is issued again for the same customer. It is the number of
+	// the first order for that customer, and is 0 otherwise. The log contains no customer ids, so
+	// only the signer can confirm that both orders refer to the same customer.
 	Repeats uint64
 
 	By        string   // the signer's name, as in the certificate
@@ -101,9 +107,10 @@ func (r *Order) IsFor(node string) bool {
 	return named || r.Action == OrderRecall
 }
 
-// Verify checks that the order is well formed and validly signed. It also checks that, at the time
-// of the order, one of the roots had certified the signer in a role that may issue it. It returns
-// the signer's identity. It does not check for revocation, which requires the log.
+// Verify checks that the order is well formed and validly signed, and returns the signer's
+// identity. The signer's certificate must come from one of the given roots, and must have been
+// valid at the time of the order. An officer may sign any order, and an operator may sign only a
+// recall. Verify does not check whether the certificate was revoked, because that requires the log.
 func (r *Order) Verify(roots seal.Lineage) (seal.Identity, error) {
 	if err := r.checkForm(); err != nil {
 		return seal.Identity{}, err

@@ -19,8 +19,8 @@ type Orders []OrderState
 type OrderState struct {
 	Order *Order
 	Leaf  uint64 // index of the order's record in the log
-	// Asked lists the nodes that must confirm the order, sorted. For a recall, these are all nodes
-	// that had enrolled when the order was issued.
+	// Asked lists, in sorted order, the nodes that must confirm the order. For a recall, these are
+	// all nodes that had enrolled when the order was issued.
 	Asked   []string
 	Answers map[string]Answer `json:",omitempty"` // each node's latest confirmation
 }
@@ -30,11 +30,13 @@ type Answer struct {
 	Outcome string
 	TimeMS  int64 // according to the node's clock
 	Count   int   // number of confirmations that the node has sent for this order
-	// Redone is the number of a later order that repeats this order, if the node has confirmed that
-	// later order as done. Otherwise it is 0.
+	// Redone is set if the erasure was ordered again for the same customer, and the node completed
+	// that later order. It is the number of the later order, and is 0 otherwise.
 	Redone uint64 `json:",omitempty"`
-	Gaps   string `json:",omitempty"` // see Confirmation.Gaps
-	// Rechecked is true if the node has confirmed a repeat of this order with NoGaps.
+	// Gaps lists the reasons why the erasure may have missed rows; see Confirmation.Gaps.
+	Gaps string `json:",omitempty"`
+	// Rechecked is true if the erasure was ordered again for the same customer, and the node then
+	// found no reason why it could have missed rows (NoGaps).
 	Rechecked bool `json:",omitempty"`
 }
 
@@ -60,17 +62,18 @@ func OrdersOf(records []Record) (all Orders) {
 	return all
 }
 
-// Outstanding returns, in sorted order, the nodes that have not confirmed the order or a repeat of
-// it as done. The result may include revoked nodes.
+// Outstanding returns, in sorted order, the nodes that have not yet completed the order. Completing
+// a later erasure order for the same customer also completes this one. The result may include
+// revoked nodes.
 func (o OrderState) Outstanding() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Outcome == OutcomeDone || o.Answers[node].Redone > 0
 	})
 }
 
-// Checked returns, in sorted order, the nodes that have completed an erasure and found no gaps. A
-// node may be neither checked nor outstanding. Such a node confirmed the order under the weaker
-// rules that applied before protocol version 4.
+// Checked returns, in sorted order, the nodes that completed an erasure and found no reason why
+// they could have missed rows. Before protocol version 4, nodes confirmed erasures without making
+// all these checks. Such a node is returned by neither Checked nor Outstanding.
 func (o OrderState) Checked() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Gaps != NoGaps && !o.Answers[node].Rechecked
@@ -96,8 +99,9 @@ func (all Orders) find(number uint64) (int, bool) {
 		func(o OrderState, n uint64) int { return cmp.Compare(o.Order.Number, n) })
 }
 
-// CheckRepeat validates r.Repeats. The repeated order must be a customer's first erasure order, and
-// must include every node in r.
+// CheckRepeat validates an erasure order that repeats an earlier order for the same customer.
+// r.Repeats must be the number of that customer's first erasure order. Every node in r must also be
+// subject to that first order.
 func (all Orders) CheckRepeat(r *Order) error {
 	if r.Repeats == 0 {
 		return nil
@@ -117,8 +121,9 @@ func (all Orders) CheckRepeat(r *Order) error {
 	return nil
 }
 
-// With returns a copy with a validated order appended. leaf is the index of the order's record, and
-// enrolled lists the names of all nodes in sorted order.
+// With returns a copy of the list with a validated order appended. The leaf argument is the index
+// of the order's record in the log. The enrolled argument lists the names of all nodes in sorted
+// order.
 func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	o := OrderState{Order: r, Leaf: leaf, Asked: r.Nodes}
 	if r.Action == OrderRecall {
@@ -127,8 +132,9 @@ func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	return append(slices.Clip(all), o)
 }
 
-// Sift returns those confirmations of a batch that are valid and can be logged together. If it
-// rejects any, it also returns the error for the first rejected confirmation.
+// Sift filters a batch of confirmations before they are written to the log. It returns the valid
+// ones, at most one for each node and order. If it rejects any, it also returns the error for the
+// first rejected confirmation.
 func (all Orders) Sift(
 	batch []Confirmation, keyOf func(node string) []byte,
 ) (fresh []Confirmation, refused error) {
@@ -151,8 +157,9 @@ func (all Orders) Sift(
 	return fresh, refused
 }
 
-// check rejects a confirmation that is forged or contains nothing new. digests caches the digests
-// of orders.
+// check rejects a confirmation that is invalid, or that adds nothing to the node's previous
+// confirmation of the same order. The digests argument caches the digest of each order, keyed by
+// order number.
 func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte) error {
 	i, ok := all.find(c.Order)
 	if !ok || !all[i].Asks(c.Node) {
@@ -176,9 +183,9 @@ func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte)
 	return nil
 }
 
-// Confirmed returns a copy with a batch of confirmations applied. The batch must have passed Sift.
-// If a node completes a repeated erasure, the earlier orders for the same customer also count as
-// done on that node.
+// Confirmed returns a copy of the list of orders with a batch of confirmations applied. The batch
+// must have passed Sift. If a node completes a repeated erasure order, the earlier orders for the
+// same customer are also marked as completed on that node.
 func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 	all = slices.Clone(all)
 	copied := map[int]bool{}
@@ -211,13 +218,14 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 	return all
 }
 
-// OutcomeInherited marks a node that took over another node's rows from a backup, after an erasure
-// order was issued for the original node. Nodes never send this outcome. The order is outstanding
-// on the new node, because the log does not show whether the backup predates the erasure.
+// OutcomeInherited is assigned to a node that restored another node's rows from a backup, if an
+// erasure order had been issued for the original node. The backup may predate the erasure, so the
+// new node must also carry out the order. Nodes never send this outcome themselves.
 const OutcomeInherited = "inherited"
 
-// Inherited returns a copy that accounts for a node that restored another node's rows. Every
-// erasure order for the original node becomes outstanding on its successor.
+// Inherited returns a copy of the list of orders after one node has restored another node's rows.
+// In the copy, the restoring node must also carry out every erasure order that was issued for the
+// original node.
 func (all Orders) Inherited(s Succession) Orders {
 	all = slices.Clone(all)
 	for i, o := range all {

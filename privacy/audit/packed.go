@@ -12,8 +12,8 @@ import (
 	"weak"
 )
 
-// leaves is a persistent vector of records. Records are kept permanently but rarely read again, so
-// full chunks are compressed.
+// leaves is an immutable vector of log records, stored in chunks. Records are kept permanently but
+// rarely read again, so full chunks are compressed.
 type leaves struct {
 	full []*packedChunk
 	last [][]byte
@@ -36,7 +36,7 @@ func (l leaves) append(record []byte) leaves {
 	return leaves{full: append(slices.Clip(l.full), pack(last))}
 }
 
-// add appends in place. The vector must not be shared.
+// add appends a record by modifying the vector in place. No copy of the vector may be in use.
 func (l *leaves) add(record []byte) {
 	if l.last = append(l.last, record); len(l.last) == chunkLen {
 		l.full, l.last = append(l.full, pack(l.last)), l.last[:0]
@@ -46,7 +46,7 @@ func (l *leaves) add(record []byte) {
 // packedChunk holds compressed records, each preceded by its length.
 type packedChunk struct {
 	b  []byte
-	mu sync.Mutex // guards open
+	mu sync.Mutex // guards the open field
 	// open caches the decompressed records until the garbage collector frees them, because
 	// neighbouring records are often read together.
 	open weak.Pointer[[][]byte]

@@ -16,7 +16,8 @@ type ProtocolAdopted struct{ Version uint32 }
 
 func (r *ProtocolAdopted) visit(v visitor) { v.uint32(&r.Version) }
 
-// errNewer is appended to errors about data that a later version of choir may have written.
+// errNewer advises the user to verify the log with a newer version of choir. It is wrapped by
+// errors about records that a later version may have written.
 var errNewer = errors.New("verify it with a newer version of choir")
 
 func (h *history) adopt(r *ProtocolAdopted) error {
@@ -32,7 +33,8 @@ func (h *history) adopt(r *ProtocolAdopted) error {
 	return nil
 }
 
-// checkReleaseAllowed checks a release, rollback or promotion against the officers' decisions.
+// checkReleaseAllowed rejects a release, rollback or promotion of a canary if the release's job is
+// halted or lacks a required approval. Logs of older protocol versions are exempt from this rule.
 func (h *history) checkReleaseAllowed(r *Released) error {
 	if !protocol.ReleasePermits.In(h.protocol) {
 		return nil

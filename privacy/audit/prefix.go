@@ -6,18 +6,20 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Prefix is an RFC 6962 consistency proof (section 2.1.2) for the first Size records of a log. It
-// includes the Merkle root of those records, so a valid proof demonstrates either consistency with
-// an older head or a fork. Without the root, a fork would look like an invalid proof, which
-// demonstrates nothing.
+// Prefix is an RFC 6962 consistency proof (section 2.1.2). It proves that a log starts with Size
+// records whose Merkle root is Root.
+//
+// If the proof is valid, the holder of an older log head compares Root with that head. Equal roots
+// prove that the log extends the head, and different roots prove a fork. Without Root, a fork could
+// not be distinguished from an invalid proof.
 type Prefix struct {
 	Size uint64
 	Root [32]byte
 	Path [][32]byte
 }
 
-// ProvePrefix returns a consistency proof for the first size records, relative to the head h of
-// this log.
+// ProvePrefix returns a proof that the records covered by the log head h start with this log's
+// first size records. h must be a head of this log.
 func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	if size == 0 || size > h.Size || h.Size > l.Size() {
 		return Prefix{}, fmt.Errorf("cannot create a consistency proof for the first %d records: the "+
@@ -36,8 +38,8 @@ func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	return p, err
 }
 
-// Verify checks that the log covered by h starts with the prefix. It does not verify the head's
-// signatures.
+// Verify checks that the log with the head h starts with p.Size records whose Merkle root is
+// p.Root. It does not verify the head's signatures.
 func (p Prefix) Verify(h Head) error {
 	if h.Size > maxLogSize {
 		return fmt.Errorf("the log head has an invalid size of %d records", h.Size)
@@ -54,5 +56,6 @@ func (p Prefix) Verify(h Head) error {
 	return nil
 }
 
-// maxLogSize is the largest log size for which the loops in package tlog terminate.
+// maxLogSize is the largest log size that can safely be passed to package tlog. With a larger size,
+// that package loops forever.
 const maxLogSize = 1 << 62

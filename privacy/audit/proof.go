@@ -18,8 +18,8 @@ type Proof struct {
 	Head   Head
 }
 
-// Prove returns an inclusion proof for the record at index leaf, relative to the head h of this
-// log. h may cover only a prefix of the log.
+// Prove returns a proof that the record at index leaf is among the records covered by the log head
+// h. h must be a head of this log, but need not be the latest one.
 func (l Log) Prove(leaf uint64, h Head) (Proof, error) {
 	if h.Size > l.Size() || leaf >= h.Size {
 		return Proof{}, fmt.Errorf("cannot create an inclusion proof for record %d: the log head "+

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// Recalls reports whether the order recalls a release. A release matches by model and version, or
-// because the order lists one of its blobs, as happens with a rollback.
+// Recalls reports whether the order recalls the given release. The order may name the release by
+// model and version, or list one of the release's files (blobs). The second case covers a rollback,
+// which publishes the same files under a new version.
 func (r *Order) Recalls(model string, version uint64, blobs ...[32]byte) bool {
 	return r.Action == OrderRecall && r.Model == model && r.Version == version ||
 		slices.ContainsFunc(blobs, func(b [32]byte) bool { return slices.Contains(r.Blobs, b) })
@@ -42,9 +43,9 @@ func (r *Released) Blobs() (blobs [][32]byte) {
 	return blobs
 }
 
-// CheckRecall checks a recall order against the release that it names. The release argument is nil
-// if the log does not contain that release. This is allowed only after a restore, because nodes may
-// still serve a release that the backup lacked.
+// CheckRecall checks a recall order against the release that it names (of). That argument is nil if
+// the log does not contain the release. A missing release is allowed only after the coordinators
+// were restored from a backup, because nodes may still serve a release that the backup lacked.
 //
 // If an earlier order recalled only some of the release's files, the release can be recalled again
 // for the remaining files. Coordinators accept such an order from protocol version 4 on.
@@ -99,7 +100,9 @@ func (h *history) checkNotRecalled(record Record) error {
 	switch r := record.(type) {
 	case *Released:
 		used = r.Blobs()
-	case *RolledOut: // checks a promotion; a rollback is checked at its Released record
+	// This case rejects the promotion of a recalled canary. A rollback is checked when its Released
+	// record follows.
+	case *RolledOut:
 		of(r.Model, r.Version)
 	case *StartModel:
 		of(r.Model, r.Version)
@@ -107,7 +110,9 @@ func (h *history) checkNotRecalled(record Record) error {
 	case *Baseline:
 		of(r.Model, r.Version)
 		recalled = recalledFile
-	case *RoundOpened: // match by blob only: the coordinators' state has no weights digests for rounds
+	// For a round, compare only the digest of the model file and not the weights. The coordinators'
+	// state has no digests of the weights of rounds' models.
+	case *RoundOpened:
 		used, recalled = append(used, r.Model), recalledFile
 	}
 	if slices.ContainsFunc(used, recalled) {

@@ -21,7 +21,8 @@ import (
 // Record is one entry in the audit log, and one leaf of its Merkle tree.
 type Record interface {
 	Kind() Kind
-	visit(v visitor) // passes each field to v once, in encoding order
+	// visit encodes or decodes the record by passing each field to v once, in encoding order.
+	visit(v visitor)
 }
 
 // Genesis is the first record of every log. It creates the federation.
@@ -83,7 +84,9 @@ type RoundOpened struct {
 	Cohort        []string
 	MinimumCohort uint32
 	Goal          uint32
-	Strategy      [32]byte // digest of the previous round's strategy state; not encoded if zero
+	// Strategy is the digest of the state that the training strategy kept from the previous round.
+	// It is omitted from the encoding if it is zero.
+	Strategy [32]byte
 }
 
 // BatchAccepted records a batch of updates that count towards a round.
@@ -174,8 +177,8 @@ type Variant struct {
 //   - The first rejection of a node's update in an attempt.
 //   - Two different updates from one node. First and Second are their digests.
 //   - A failure in a masked round.
-//   - Reuse of a token. Job, Round and Attempt are empty; First is the key that originally used the
-//     token, and Second is the new key.
+//   - Reuse of a join token. Job, Round and Attempt are empty. First is the key that originally
+//     used the token, and Second is the new key.
 type Incident struct {
 	Job           string
 	Round         uint64
@@ -191,7 +194,8 @@ type JobEnded struct{ Job, State, Reason string }
 // Values of Incident.Reason.
 const (
 	ReasonDecrypt = "decrypt" // the envelope could not be decrypted
-	// the update is not canonically encoded, or is not the announced bytes
+	// ReasonEncoding means that the update is not canonically encoded, or that its bytes differ
+	// from what the node announced.
 	ReasonEncoding     = "encoding"
 	ReasonSignature    = "signature"    // the update is unsigned or signed with the wrong key
 	ReasonReplay       = "replay"       // the update belongs to another round, attempt, plan or model
@@ -200,16 +204,25 @@ const (
 	ReasonTokenReuse   = "token-reuse"  // a used token was presented again with a different key
 
 	// The following reasons occur only in masked rounds.
-	// the node returned a share that differs from the one it received
+	//
+	// ReasonWrongShare means that the node returned a secret share that differs from the share it
+	// had received from a peer.
 	ReasonWrongShare = "wrong-share"
-	// the node's shares do not reconstruct the seed that it announced
+	// ReasonWrongDealer means that the secret shares distributed by the node do not reconstruct the
+	// mask seed that the node announced.
 	ReasonWrongDealer = "wrong-dealer"
-	ReasonWrongMasks  = "wrong-masks" // in a test with an all-zero vector, the node's masks were wrong
-	// a peer could not decrypt the node's shares; the node or the peer may be at fault
+	// ReasonWrongMasks means that the node computed wrong masks in a test in which it masked an
+	// all-zero vector.
+	ReasonWrongMasks = "wrong-masks"
+	// ReasonBoxSender means that a peer could not decrypt the secret shares that the node sent.
+	// Either the node or the peer may be at fault.
 	ReasonBoxSender = "box-sender"
-	// the node could not decrypt a peer's shares; see ReasonBoxSender
+	// ReasonBoxRecipient means that the node could not decrypt the secret shares that a peer sent.
+	// Either the node or the peer may be at fault.
 	ReasonBoxRecipient = "box-recipient"
-	ReasonGroupSum     = "group-sum" // a group's sum failed verification; see GroupName
+	// ReasonGroupSum means that a group's sum failed verification. The incident names the group
+	// instead of a node; see GroupName.
+	ReasonGroupSum = "group-sum"
 )
 
 // KnownReason reports whether reason is one of the Reason constants.

@@ -10,15 +10,17 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// A federation that has lost all its coordinators continues from a backup. Running nodes may have
-// seen more than the backup contains, and they reject numbers that they have already seen. Each
-// restore therefore skips ahead: after restore N, attempt and release numbers start from
-// N·1,000,000, and Raft log indexes, which also serve as roster versions, start from N·10¹².
+// A federation that has lost all its coordinators continues from a backup. Running nodes may
+// already have seen higher attempt, release and roster numbers than the backup contains, and they
+// reject a number that is used again. Each restore therefore skips ahead. After restore N, attempt
+// and release numbers start from N·1,000,000. Raft log indexes, which also serve as roster
+// versions, start from N·10¹².
 //
-// This suffices as long as there are fewer than a million attempts at a round, a million releases
-// of a model, and 10¹² log entries between two restores. At one attempt and ten thousand entries
-// per second, that allows 11 days in the same round and three years of entries. Round numbers do
-// not skip, because the higher attempt number already distinguishes a repeated round.
+// No number is reused as long as there are fewer than a million attempts at a round, a million
+// releases of a model, and 10¹² log entries between two restores. At one attempt per second, that
+// allows 11 days in the same round. At ten thousand log entries per second, it allows three years.
+// Round numbers do not skip, because the higher attempt number already distinguishes a repeated
+// round.
 const (
 	numbersStep = 1_000_000
 	entriesStep = 1_000_000_000_000
@@ -27,11 +29,13 @@ const (
 	MaxRestores = 4000
 )
 
-// NumbersAfter returns the offset at which attempt and release numbers continue after the given
-// restore. It returns 0 for restore 0, which means no restore.
+// NumbersAfter returns the number from which attempts and releases are counted after the given
+// restore from a backup. Restores are numbered from 1. For 0, which means that there was no
+// restore, it returns 0.
 func NumbersAfter(restore uint64) uint64 { return restore * numbersStep }
 
-// EntryOf returns the Raft log index that is assigned to a restore.
+// EntryOf returns the index at which the Raft log continues after the restore with the given
+// number.
 func EntryOf(restore uint64) uint64 { return restore * entriesStep }
 
 // RestoreBefore returns the number of the last restore at or before a Raft log index, or 0 if there
@@ -42,8 +46,8 @@ func RestoreBefore(entry uint64) uint64 { return entry / entriesStep }
 func RestoreOf(attempt uint32) uint64 { return uint64(attempt) / numbersStep }
 
 // Restored is a statement, signed with the root key, that all coordinators were lost and that a new
-// coordinator continues from a backup. Records written after the backup are lost. Nodes also accept
-// this record as a roster.
+// coordinator continues from a backup. Records written after the backup are lost. Nodes accept this
+// record in place of a roster that lists only the new coordinator.
 type Restored struct {
 	Cluster     string
 	Number      uint64   // number of the restore; higher than all earlier ones
@@ -104,9 +108,9 @@ func (r *Restored) Verify(root *x509.Certificate) error {
 	return CheckRenewal(root, Certified{c.Name, c.Chain, r.Issuer}, keys, time.UnixMilli(r.TimeMS))
 }
 
-// CheckRestoration checks that the root authorised a restore of the log with exactly the given
-// number of records and Merkle root. The restore's number must also be greater than that of the
-// previous restore (last).
+// CheckRestoration checks that the root key authorised a restore from this particular backup. The
+// record must match the number of records and the Merkle root (tree) of the backup's log. The
+// restore's number must also be greater than that of the previous restore (last).
 func CheckRestoration(
 	root *x509.Certificate, r *Restored, last, records uint64, tree [32]byte,
 ) error {
@@ -120,8 +124,9 @@ func CheckRestoration(
 	return r.Verify(root)
 }
 
-// restore replaces all coordinators with the new one. Open rounds are abandoned by separate
-// records.
+// restore checks a Restored record, and replaces all coordinators with the one that the record
+// names. It does not end the rounds that were open in the backup, because separate RoundAbandoned
+// records do that.
 func (h *history) restore(r *Restored) error {
 	err := CheckRestoration(h.root, r, h.restored, uint64(len(h.before)), rootOf(h.before))
 	if err != nil {

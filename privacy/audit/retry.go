@@ -2,7 +2,9 @@ package audit
 
 // JobControlled actions that let a recurring job recover from a failed run.
 const (
-	ActionFail  = "fail"  // the run failed, and the job is idle in the middle of the run
+	// ActionFail records that a run failed. The job is then idle until it retries the run or starts
+	// a new one.
+	ActionFail  = "fail"
 	ActionRetry = "retry" // the job resumes the failed run, without extra rounds
 )
 
@@ -14,8 +16,8 @@ func (j *jobHistory) fail() bool {
 	return allowed
 }
 
-// mayRecur reports whether a job recurs, or has terms in an old format that does not record
-// recurrence.
+// mayRecur reports whether a job may have more than one run. Older logs do not record whether a job
+// recurs, so mayRecur returns true for their jobs.
 func (j *jobHistory) mayRecur() bool {
 	return j.terms == nil || j.terms.Scope.IsZero() || j.terms.Scope.EveryRounds > 0
 }
@@ -28,13 +30,17 @@ func (j *jobHistory) retry() bool {
 }
 
 // dropFailedRun discards a failed run before a new run starts, and reports whether there was one.
-// It clears the strategy state. The number of an abandoned round is not reused, unless it is 0.
+// It clears the strategy state. If the failed run abandoned a round, the new run starts at the next
+// round number. The exception is round 0: it is repeated if the job has not yet computed its
+// statistics.
 func (j *jobHistory) dropFailedRun() bool {
 	if !j.failed {
 		return false
 	}
 	j.strategy = [32]byte{}
-	switch { // the failed run may have skipped round numbers without opening a round
+	// Derive the next round number from the last round that was opened. The failed run may have
+	// advanced j.next without opening a round.
+	switch {
 	case j.last != nil && (j.last.Round > 0 || j.hasStatistics):
 		j.next, j.lastAttempt = j.last.Round+1, 0
 	case j.last == nil && j.hasStartModel:

@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
-// RolledOut records what share of the nodes receives a release. For a canary or a rollback, it
-// comes directly before the Released record. Without a following Released record, it promotes a
-// canary to all nodes.
+// RolledOut records the percentage of nodes that receive a release. For a new canary or a rollback,
+// the Released record comes next in the log. If no Released record follows, the record promotes an
+// existing canary to all nodes.
 type RolledOut struct {
 	Model   string
 	Version uint64
 	Percent uint32 // percentage of the nodes; 100 means all
 	From    uint64 // for a rollback, the earlier version that is restored; otherwise 0
 	By      string // operator who requested the rollout; empty if a job started it
-	Forced  bool   // true if it was promoted to all nodes regardless of their metrics
+	// Forced is true if the canary was promoted to all nodes regardless of the metrics that nodes
+	// reported.
+	Forced bool
 }
 
 func (r *RolledOut) visit(v visitor) {
@@ -29,11 +31,13 @@ func (r *RolledOut) visit(v visitor) {
 // StartModel records the initial model of a job. The parameters come from a release or from a file
 // supplied by an operator.
 type StartModel struct {
-	Job     string
-	Blob    [32]byte // digest of the job's initial model file
-	Model   string   // model name of the release; empty for an operator's file
-	Version uint64   // version of the release, or 0
-	By      string   // operator who submitted the job
+	Job  string
+	Blob [32]byte // digest of the job's initial model file
+	// Model is the model name of the release that the job starts from. It is empty if an operator
+	// supplied a file.
+	Model   string
+	Version uint64 // version of the release; 0 for a supplied file
+	By      string // operator who submitted the job
 }
 
 func (r *StartModel) visit(v visitor) {

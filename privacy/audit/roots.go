@@ -21,16 +21,19 @@ import (
 // RootRotated replaces the current root certificate. The new root certifies every coordinator's
 // keys.
 type RootRotated struct {
-	Old          [32]byte // SHA-256 of the replaced root's certificate
-	Root, Cross  []byte   // the new root certificate and its cross-certificate from the old root, DER
+	Old [32]byte // SHA-256 of the replaced root's certificate
+	// Root is the new root certificate. Cross is a cross-certificate, in which the old root
+	// certifies the new one. Both are DER-encoded.
+	Root, Cross  []byte
 	Coordinators []Certified
-	// Retired is true if the certificates that the old root issued to people and nodes become
-	// invalid, together with all unused tokens.
+	// Retired is true if the rotation also invalidates the certificates that the old root issued to
+	// people and nodes. All unused join tokens are then revoked too.
 	Retired bool
 	TimeMS  int64
 }
 
-// Certified holds new certificates for a coordinator's two keys.
+// Certified holds new certificates for a coordinator's own key (Chain) and for the key with which
+// it issues certificates (Issuer).
 type Certified struct {
 	Name   string
 	Chain  [][]byte
@@ -44,8 +47,8 @@ type CoordinatorRenewed struct {
 	TimeMS int64
 }
 
-// OfficerAdmitted admits an officer's key. The record is signed with the root key. If Replaces is
-// set, the key that it identifies is no longer valid.
+// OfficerAdmitted adds the key of a privacy officer to the federation. The record is signed with
+// the root key. If Replaces is set, it identifies an older officer key, which becomes invalid.
 type OfficerAdmitted struct {
 	Key, Replaces [32]byte // SHA-256 of public keys; Replaces may be zero
 	Name          string
@@ -82,8 +85,10 @@ func (r *OfficerAdmitted) visit(v visitor) {
 // Keys holds a coordinator's two public keys: its own key and the key with which it issues
 // certificates.
 type Keys struct {
-	Key    []byte
-	Issuer []byte // nil if unknown; the log has no issuing certificates for the initial coordinators
+	Key []byte
+	// Issuer is nil if the issuing key is unknown. That is the case for the initial coordinators,
+	// because the genesis record does not contain their issuing certificates.
+	Issuer []byte
 }
 
 // CheckRotation checks that the current root certified the new root, and that the new root
@@ -113,9 +118,10 @@ func CheckRotation(
 	return roots.Present(), nil
 }
 
-// CheckRenewal checks that the root had certified the named coordinator's current keys, as of the
-// given time. c.Chain must certify keys.Key. c.Issuer is a constrained issuing certificate, and
-// must certify keys.Issuer.
+// CheckRenewal checks that the root issued the certificates in c for the coordinator's existing
+// keys, and that they are valid at the given time. c.Chain must certify keys.Key. c.Issuer must be
+// a constrained CA certificate for keys.Issuer, with which the coordinator issues other
+// certificates.
 func CheckRenewal(root *x509.Certificate, c Certified, keys Keys, now time.Time) error {
 	id, err := seal.VerifyChain(c.Chain, root, now)
 	if err != nil {
@@ -141,9 +147,9 @@ func CheckRenewal(root *x509.Certificate, c Certified, keys Keys, now time.Time)
 	return nil
 }
 
-// CheckOfficer checks that the root signed the admission of an officer's key. The key must be new,
-// and the key that it replaces, if any, must currently be valid. officers contains every key ever
-// admitted, mapped to true if the key is still valid.
+// CheckOfficer checks that the root signed the admission of an officer's key. The key must be new.
+// If it replaces another key, that key must currently be valid. The officers argument contains
+// every key ever admitted, mapped to true if the key is still valid.
 func CheckOfficer(root *x509.Certificate, r *OfficerAdmitted, officers map[[32]byte]bool) error {
 	counts, known := officers[r.Key]
 	switch {
@@ -209,8 +215,8 @@ func (h *history) rotateRoot(r *RootRotated) error {
 	return nil
 }
 
-// retireRoot marks the current root as no longer valid for people and nodes, and revokes all unused
-// tokens.
+// retireRoot records that the current root's certificates are no longer valid for people and nodes.
+// It also revokes all join tokens that have uses left.
 func (h *history) retireRoot() {
 	h.roots[len(h.roots)-1].Retired = true
 	for _, t := range h.tokens {
@@ -241,8 +247,8 @@ func (h *history) renew(r *CoordinatorRenewed) error {
 	return nil
 }
 
-// revokeReplaced revokes the certificates that a renewal replaces, in the same way as when a
-// coordinator is removed.
+// revokeReplaced revokes a coordinator's old certificates when they are renewed. It keeps a
+// certificate that the renewal does not change.
 func (h *history) revokeReplaced(name string, by Certified) {
 	if old := h.voters[name][0]; !bytes.Equal(old, by.Chain[0]) {
 		h.revokedCerts[seal.Fingerprint(old)] = true

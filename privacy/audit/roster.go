@@ -12,7 +12,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// DomainRoster is the signature domain of rosters.
+// DomainRoster is the domain separation string for signatures over rosters.
 const DomainRoster = "choir/roster/v1"
 
 // Roster is the list of current coordinators, signed by a majority of them. A certificate from the

@@ -12,23 +12,24 @@ import (
 const (
 	domainResignation = "choir/resignation/v1"
 	domainTokenPin    = "choir/token-roster/v1"
-	// tokenPinBytes is the length of the roster hash that PinIn writes into the second half of a
-	// token's secret. The first half has the same length and stays random.
+	// tokenPinBytes is the length of each half of a join token's secret. The first half is random.
+	// PinIn overwrites the second half with a hash of the roster.
 	tokenPinBytes = 16
 )
 
-// RosterLink is one step in a chain of rosters. A node that has been offline follows the chain from
-// its own roster to the current one.
+// RosterLink is one roster in the sequence of a federation's rosters. A node that has been offline
+// verifies the sequence link by link, from the last roster that it trusts to the current one.
 type RosterLink struct {
 	Roster Roster
-	// Resignation is the signature of the coordinator that left in this step; see Roster.Resign. It
-	// may be empty.
+	// Resignation is set if a coordinator consented to being removed by this change of the roster.
+	// It is that coordinator's signature; see Roster.Resign.
 	Resignation []byte `json:",omitempty"`
 }
 
-// Follows reports whether the link is newer than the given trusted roster and is signed by a
-// majority of that roster. It checks keys but not certificates, because the certificates in old
-// links expire. The last roster of a chain must therefore also pass Verify.
+// Follows reports whether the link's roster may replace a trusted roster (held). It must have a
+// higher version, and a majority of the trusted coordinators must have signed it. Follows checks
+// keys but not certificates, because the certificates in old rosters expire. The last roster of a
+// sequence must therefore also pass Verify.
 func (l RosterLink) Follows(held Roster) bool {
 	if l.Roster.Cluster != held.Cluster || l.Roster.Version <= held.Version {
 		return false
@@ -70,7 +71,8 @@ func (r Roster) Accepts(s Signature) bool {
 }
 
 // Resign returns a signature with which a coordinator consents to its own removal from this roster.
-// It signs the current roster, because the version of the next one is not known until the removal.
+// The coordinator signs the current roster rather than the next one, because the next roster's
+// version is not known until the removal happens.
 func (r Roster) Resign(key ed25519.PrivateKey) []byte {
 	return seal.Sign(key, domainResignation, r.members())
 }
@@ -81,9 +83,9 @@ func (r Roster) Resigned(name string, signature []byte) bool {
 	return c.signed(domainResignation, r.members(), signature)
 }
 
-// PinIn binds a new token to this roster by writing a hash of the roster into the second half of
-// the token's secret. The token format does not change, so versions of choir that predate pinning
-// can still read the token.
+// PinIn binds a new join token to this roster by writing a hash of the roster into the second half
+// of the token's secret. The token format does not change, so older versions of choir can still
+// read the token.
 func (r Roster) PinIn(t *seal.Token) { copy(t.Secret[tokenPinBytes:], r.pin(t)) }
 
 // PinnedIn reports whether PinIn bound the token to this roster.
@@ -96,7 +98,9 @@ func (r Roster) pin(t *seal.Token) []byte {
 	return sum[:tokenPinBytes]
 }
 
-// members is like Message but omits cross-certificates, because the roster of a restore has none.
+// members returns the same encoding as Message, but with only the first certificate of each
+// coordinator's chain. It omits cross-certificates from earlier roots, because the roster in a
+// Restored record has none.
 func (r Roster) members() []byte {
 	r.Coordinators = slices.Clone(r.Coordinators)
 	for i, c := range r.Coordinators {

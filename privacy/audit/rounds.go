@@ -8,9 +8,11 @@ import (
 
 // Values of RoundOpened.RoundKind.
 const (
-	roundStatistics = 1 // round 0 of a job with a schema, or the first round of a run from scratch
-	roundTraining   = 2 // the following rounds
-	roundEvaluation = 3 // the last round
+	// roundStatistics computes column statistics. It is round 0 of a job with a schema, and the
+	// first round of a run that starts from scratch.
+	roundStatistics = 1
+	roundTraining   = 2 // trains the model
+	roundEvaluation = 3 // measures the candidate models after training
 )
 
 // Limits on the weights of updates. They prevent sums from overflowing.
@@ -21,55 +23,72 @@ const (
 
 // jobHistory is the state of a job.
 type jobHistory struct {
-	spec      [32]byte
-	ended     string   // final state; empty until the job ends
-	paused    bool     // true while the job is paused and may open no round
-	waiting   bool     // true while the job is idle, waiting for its next run
-	failed    bool     // true while the job is idle in the middle of a failed run
-	served    [32]byte // float32 model of the newest release with a published variant
-	baseline  [32]byte // latest baseline: the float32 model of another job's release
-	resumedAt int      // index of the record that started the latest run
-	stopping  bool     // true if the job stops when its open round ends
-	released  uint64   // last training round at the time of the last release
-	// true if the job started from a given model, without a statistics round
+	spec    [32]byte
+	ended   string // final state; empty until the job ends
+	paused  bool   // true while the job is paused and may open no round
+	waiting bool   // true while the job is idle, waiting for its next run
+	failed  bool   // true while the job is idle in the middle of a failed run
+	// served is the digest of the float32 model of the job's newest release. Releases without a
+	// published variant are ignored.
+	served [32]byte
+	// baseline is the digest of a float32 model that another job released and that this job must
+	// outperform; see Baseline.
+	baseline  [32]byte
+	resumedAt int  // index of the record that started the latest run
+	stopping  bool // true if the job stops when its open round ends
+	// released is the number of the last training round that had closed when the job made its
+	// latest release.
+	released uint64
+	// hasStartModel is true if the job started from an existing model (see StartModel) and
+	// therefore skipped the statistics round.
 	hasStartModel bool
 	next          uint64 // number of the next round
-	// number of the last attempt at the next round; 0 if there was none
+	// lastAttempt is the number of the latest attempt at the round that has yet to close (next). It
+	// is 0 if that round has not been attempted.
 	lastAttempt uint32
 	last        *attemptHistory     // most recently opened attempt; nil before the first
 	model       [32]byte            // result of the last closed round, or the initial model
 	strategy    [32]byte            // strategy state after the last closed training round
 	trained     uint64              // number of the last closed training round
 	roundModels map[uint64][32]byte // model of each closed training round
-	// candidates holds the models that the evaluation round measured. It is nil until that round
-	// closes.
+	// candidates holds the digests of the models that the evaluation round measured. It is nil
+	// until that round closes.
 	candidates [][32]byte
 
-	run           RunPlanned // plan of the current run; zero if there is none
-	unplanned     bool       // true if a run has started but has no plan or round yet
-	hasStatistics bool       // whether a statistics round has closed
-	trials        int        // number of trials since the last ordinary run
+	run RunPlanned // plan of the current run; zero if there is none
+	// unplanned is true from the start of a run until its RunPlanned record or its first round. A
+	// RunPlanned record is allowed only during this time.
+	unplanned     bool
+	hasStatistics bool // whether a statistics round has closed
+	trials        int  // number of trials since the last ordinary run
 
-	steps   []int32 // the adaptive codec's most recently recorded quantisation steps
-	stepped uint64  // number of the round that recorded steps
+	steps   []int32 // steps holds the quantisation step sizes from the job's latest RoundSteps record.
+	stepped uint64  // stepped is the round number in the job's latest RoundSteps record.
 
-	exempt map[string]*Enrolled // nodes not charged after a restore, with their enrolment at that time
+	// exempt holds the nodes that were not charged for the rounds that a restore may have lost.
+	// Each value is the node's enrolment record at the time of that charge.
+	exempt map[string]*Enrolled
 
-	terms            *JobTerms      // nil in older logs
-	update           *pendingUpdate // nil if there is none
+	terms            *JobTerms      // nil if the job predates protocol version 2
+	update           *pendingUpdate // pending change of the job's terms, or nil
 	approved, halted bool           // set by an officer's decision
-	limits           Limits         // limits of the current approval
-	// The numbers of training rounds that were submitted, added by operators, added by later runs,
-	// and closed.
+	// limits holds the expiry date and the limit on added rounds of the current approval.
+	limits Limits
+	// These fields count training rounds. submitted is the number in the job's original terms.
+	// added is the number that operators added later, and recurred is the number that later runs
+	// added. trainings is the number that have closed.
 	submitted, added, recurred, trainings uint64
 
-	unmasked bool                // true if the next round's sum may already have been unmasked
+	// unmasked is true if the sum of the current round may have been unmasked, but the round is not
+	// yet closed or void. No new attempt may open in this state.
+	unmasked bool
 	fixed    map[string][]string // the fixed set that each node belongs to
-	// mustFail is true if a round of the current run is void and another round would repeat its
-	// sum. The run may then open no further round.
+	// mustFail is true if the current run cannot continue after a void round, because the next
+	// round would compute the same sum again. The run may then open no further round.
 	mustFail bool
-	// inSets is true if the job's rounds use fixed sets. regroups is true if the next round starts
-	// with new sets.
+	// inSets is true once the job's masked rounds sum over fixed sets of nodes. regroups is true if
+	// a person has requested new sets. The existing sets are then discarded when the next round
+	// opens.
 	inSets, regroups bool
 }
 
@@ -89,14 +108,16 @@ type attemptHistory struct {
 	phase    phase
 	batches  map[[32]byte]bool
 	sum      [32]byte        // sum of the last batch
-	accepted map[string]bool // nodes whose updates count
-	goal     int             // number of updates after which no batch is accepted
-	count    int             // number of updates counted so far; weight is their total weight
-	weight   int64
-	masks    *maskedAttempt
-	void     bool
-	stepped  bool              // true once the attempt has a RoundSteps record
-	refused  map[string]string // reason of each node's last incident
+	accepted map[string]bool // nodes whose updates were accepted
+	// goal is the number of updates that the attempt waits for. No further batch is accepted once
+	// it is reached.
+	goal    int
+	count   int // number of updates counted so far; weight is their total weight
+	weight  int64
+	masks   *maskedAttempt
+	void    bool
+	stepped bool              // true once the attempt has a RoundSteps record
+	refused map[string]string // reason of each node's last incident
 }
 
 func (a *attemptHistory) invites(node string) bool {
@@ -177,7 +198,8 @@ func (h *history) open(r *RoundOpened) error {
 			r.Round, r.Job, j.last.Round)
 	}
 	if j.last == nil && !j.hasStartModel && r.Round == 1 && r.RoundKind == roundTraining {
-		// A job without a statistics round names its initial model in its first RoundOpened record.
+		// This job has no statistics round and no StartModel record, so it starts at round 1. Take
+		// its initial model from the record that opens this round.
 		j.next, j.model = 1, r.Model
 	}
 	if next := h.nextAttempt(j); r.Round != j.next || r.Attempt != next {
@@ -212,7 +234,7 @@ func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 		want = []uint8{j.last.RoundKind}
 	case r.Round == j.run.Began:
 		want = []uint8{roundStatistics}
-	case j.candidates != nil: // no round may follow the evaluation
+	case j.candidates != nil: // The evaluation round has closed, so no kind of round is allowed.
 	case j.trained == 0 && !j.hasStartModel, j.run.Began > 0 && j.trained <= j.run.Began:
 		want = []uint8{roundTraining}
 	default:
@@ -270,7 +292,7 @@ func (h *history) checkCohort(j *jobHistory, r *RoundOpened) error {
 	return nil
 }
 
-// accept checks a batch and counts its updates.
+// accept checks a BatchAccepted record and adds its updates to the attempt's totals.
 func (h *history) accept(r *BatchAccepted) error {
 	_, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	switch {
@@ -321,7 +343,8 @@ func (h *history) count(a *attemptHistory, u Accepted) error {
 	return nil
 }
 
-// checkCounts checks the counts in a record against the accepted batches.
+// checkCounts checks that the number of updates and the total weight in a record match the batches
+// that the attempt accepted.
 func (a *attemptHistory) checkCounts(r Record, count uint64, weight int64) error {
 	if count != uint64(a.count) || weight != a.weight {
 		return fmt.Errorf("\"%v\" record for round %d of job %s: the record has %d updates with total "+
@@ -355,8 +378,9 @@ func (h *history) charge(r *Charged) error {
 	return cmp.Or(a.checkStep(r, stepConfirmed), a.checkCounts(r, r.Nodes, a.weight))
 }
 
-// close checks the results of a round against its batches. The sum can be checked only for an
-// unmasked round with a single batch.
+// close checks a RoundClosed record against the batches of updates that the round accepted. The log
+// contains only digests of sums, so the round's sum can be checked only for an unmasked round with
+// a single batch.
 func (h *history) close(r *RoundClosed) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseCharged)
 	if err != nil {
@@ -409,7 +433,8 @@ func (h *history) close(r *RoundClosed) error {
 	return nil
 }
 
-// abandon ends an attempt in any phase. Its updates no longer count.
+// abandon ends an attempt without a result, whichever phase it has reached. The attempt's updates
+// are discarded.
 func (h *history) abandon(r *RoundAbandoned) error {
 	_, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen, phaseCut, phaseCharged)
 	if err != nil {
@@ -419,19 +444,20 @@ func (h *history) abandon(r *RoundAbandoned) error {
 	return nil
 }
 
-// mayRelease reports whether the model of a round may be released. That is true for the last
-// training round, and for an earlier round whose model the evaluation round also measured. Without
-// an evaluation round, any training round qualifies, because the log does not record the
-// coordinators' measurements on a public validation set.
+// mayRelease reports whether the model of the given round may be released. The model of the last
+// training round always may. If the job had an evaluation round, an earlier model may be released
+// only if that round measured it. Otherwise the model of any training round is allowed: the
+// coordinators may have chosen it on a public validation set, and the log does not record those
+// measurements.
 func (j *jobHistory) mayRelease(round uint64) bool {
 	model, made := j.roundModels[round]
 	return made && (round == j.trained || j.candidates == nil ||
 		slices.Contains(j.candidates[1:], model))
 }
 
-// wasEvaluated reports whether the evaluation round measured exactly these variants of the round's
-// model. If it measured the models of two rounds, the candidates list the variants of the later
-// round first.
+// wasEvaluated reports whether the evaluation round measured exactly the given variants of the
+// given round's model. The evaluation round may have measured the models of two training rounds. In
+// that case, j.candidates lists the variants of the later round first.
 func (j *jobHistory) wasEvaluated(round uint64, variants []Variant) bool {
 	from := 0
 	if round != j.trained {
@@ -529,8 +555,8 @@ func (h *history) endJob(r *JobEnded) error {
 	return nil
 }
 
-// control checks an action on a job. Actions that have no effect are never recorded, so it rejects
-// them.
+// control checks a JobControlled record, such as a pause or a resume, and applies it. It rejects an
+// action that has no effect, because coordinators never record such an action.
 func (h *history) control(r *JobControlled) error {
 	j := h.jobs[r.Job]
 	if j == nil {
@@ -559,8 +585,8 @@ func (h *history) control(r *JobControlled) error {
 	case "early": // early stopping: the job ends after its current training round
 		allowed = allowed && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
 			j.last.RoundKind == roundTraining
-	// A run has ended. Either it created a release, or the served model was better, or its rounds
-	// were void.
+	// A run has ended, and the job waits for its next run. The run may have ended with a release,
+	// or without one because the served model was better or because its rounds were void.
 	case "rest":
 		evaluable := !j.paused && !j.stopping && (j.trained > 0 || j.hasStartModel)
 		allowed = allowed && j.ended == "" && !j.waiting &&
@@ -576,7 +602,9 @@ func (h *history) control(r *JobControlled) error {
 			j.startFromServed()
 		}
 		j.resumedAt, j.unplanned = len(h.before), true
-	case "keep": // changes only the number of models that coordinators keep
+	// This action changes only the number of models that coordinators keep, which the verifier does
+	// not track.
+	case "keep":
 	case ActionRegroup:
 		allowed = allowed && j.isOrGetsMasked()
 		j.regroups, j.approved = true, false
@@ -590,8 +618,9 @@ func (h *history) control(r *JobControlled) error {
 			"at that point",
 			r.Job, r.Action, r.Rounds)
 	}
-	// If a run failed before its first round, the next run plans the same rounds, so the
-	// specification may be unchanged.
+	// An action that adds rounds must change the digest of the job's specification. The exception
+	// is a new run after a failed one. If the failed run never opened a round, the new run plans
+	// the same rounds, and the digest stays the same.
 	changed := r.Spec != j.spec || failed
 	if changed != (r.Rounds > 0 || r.Action == "early") {
 		return fmt.Errorf("job %s received the action %q with %d added rounds; the job's specification "+
@@ -601,16 +630,17 @@ func (h *history) control(r *JobControlled) error {
 	return nil
 }
 
-// startFromServed makes the next round start from the newest release. It resets the strategy state
-// if the last round produced a different model.
+// startFromServed makes the job's next round start from the model of its newest release. If that
+// model differs from the result of the last round, it also resets the strategy state.
 func (j *jobHistory) startFromServed() {
 	if j.served != [32]byte{} && j.served != j.model {
 		j.model, j.strategy = j.served, [32]byte{}
 	}
 }
 
-// continueJob lets a job continue. If rounds are added after an evaluation round, that round counts
-// as finished, whether or not it measured anything. Its round number is not reused.
+// continueJob clears the ended state of a job that continues with the given number of additional
+// rounds. If rounds are added after an evaluation round, training resumes at the next round number.
+// This applies even if the evaluation round was abandoned.
 func (j *jobHistory) continueJob(rounds uint64) {
 	j.ended = ""
 	if rounds > 0 {

@@ -11,26 +11,31 @@ const KindRunPlanned Kind = 70
 // MostTrials is the maximum number of trials that may follow an ordinary run of a recurring job.
 const MostTrials = 2
 
-// RunPlanned records how a recurring job trains in the run that has just started. The strategy
-// state is reset. The record is omitted if both this run and the previous one read all rows and
-// continue training an existing model.
+// RunPlanned records how a recurring job trains in the run that has just started: which rows it
+// reads, and whether it starts from scratch. The record also resets the strategy state. By default,
+// a run reads all rows and continues training the existing model. No record is written if both this
+// run and the previous one use that default.
 type RunPlanned struct {
 	Job string
-	// Began is the round number after which the run's training rounds start. If Anew is true, the
-	// statistics round has this number. If Began is 0, training continues after the job's last
-	// round, and all other fields except Job are zero.
+	// Began is the number just before that of the run's first training round. If the run starts
+	// from scratch (Anew), its statistics round has this number. 0 means that training continues
+	// after the job's last round. All other fields except Job are then zero.
 	Began        uint64
 	Train, Judge Window
-	Anew         bool     // true if the run starts from scratch, with new statistics and a new model
-	Start        [32]byte // model whose weights initialise the new model; zero for random weights
-	Trial        bool     // true if the run is a trial, which directly follows another run
-	Margin       int64    // required improvement over the served model, in tenths of a standard error
-	Why          string
+	Anew         bool // true if the run starts from scratch, with new statistics and a new model
+	// Start is the digest of the model whose weights initialise a run from scratch. It is zero if
+	// the weights are random.
+	Start [32]byte
+	Trial bool // true if the run is a trial, which directly follows another run
+	// Margin is the amount by which the run's model must outperform the served model, in tenths of
+	// a standard error.
+	Margin int64
+	Why    string
 }
 
-// Window selects each node's newest rows. These are the newest fraction of the rows that the node
-// had at the time in the At field, plus all rows that arrived later. The zero value selects all
-// rows.
+// Window selects each node's newest rows. Of the rows that a node had at the time in the At field,
+// it selects the fraction given by the Newest field. It also selects all rows that arrived later.
+// The zero value selects all rows.
 type Window struct {
 	At     int64  // in Unix milliseconds
 	Newest uint32 // the fraction, in millionths
@@ -53,7 +58,8 @@ func (r *RunPlanned) visit(v visitor) {
 	v.str(&r.Why)
 }
 
-// planRun checks that a plan precedes the first round of its run and does not reuse a round number.
+// planRun checks a RunPlanned record and applies it. The record must come before the first round of
+// its run, and must not reuse a round number.
 func (h *history) planRun(r *RunPlanned) error {
 	j, err := h.idleJob(r.Job)
 	if err != nil {

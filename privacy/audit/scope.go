@@ -17,17 +17,17 @@ type Scope struct {
 	Label       string
 	Where       []Condition // conditions on node labels; all must hold
 	Goal        uint32      // target number of updates per round; 0 means one from every node
-	// EveryMS is the pause after each release, in milliseconds, and EveryRounds is the number of
-	// training rounds after each pause. Both are 0 if the job runs only once.
+	// EveryMS is the pause between the runs of a recurring job, in milliseconds. EveryRounds is the
+	// number of training rounds in each run after the first. Both are 0 if the job runs only once.
 	EveryMS, EveryRounds uint64
 	// Trainer holds the settings for external trainers as a JSON object, which may have no keys.
 	// Trainer is the empty string if the job does not use external trainers.
 	Trainer string
-	// Renews is true if a masked or private job may run its statistics round again. Other jobs may
-	// always do so.
+	// Renews is true if a masked or private job may run its statistics round again. Jobs that are
+	// neither masked nor private may do so regardless of this field.
 	Renews bool
-	// Question is a human-readable description of a query, and is empty for other jobs. A query has
-	// one statistics round, and no model or label.
+	// Question is set if the job is a query, which only computes statistics in a single round and
+	// has no model or label. It describes the query in human-readable form.
 	Question string
 	Encoders []Encoder
 }
@@ -100,12 +100,15 @@ func (s *Scope) visit(v visitor) {
 	}
 }
 
-// Limits restricts an approval. An approval without limits never expires, and also covers rounds
-// that operators add later. Approvals from before protocol version 3 have no limits.
+// Limits restricts an officer's approval of a job to a period of time and a number of rounds. An
+// approval without limits never expires, and also covers rounds that operators add later. Approvals
+// from before protocol version 3 have no limits.
 type Limits struct {
-	Set   bool
-	Added uint64 // extra rounds at the time of approval; adding more requires a new approval
-	Until int64  // last valid UTC day, in days since 1970; 0 means no expiry
+	Set bool
+	// Added is the number of rounds that operators had added to the job when it was approved.
+	// Adding more rounds requires a new approval.
+	Added uint64
+	Until int64 // last valid UTC day, in days since 1970; 0 means no expiry
 }
 
 // lastDay is 9999-12-31, in days since 1970.
@@ -132,9 +135,9 @@ func (l Limits) LastDay() string {
 	return time.UnixMilli(l.Until * dayMS).UTC().Format(time.DateOnly)
 }
 
-// CheckLimits rejects malformed limits. It also checks that the limits cover exactly the given
-// number of rounds that operators have added to the job. A different number means that the officer
-// has not seen all the added rounds.
+// CheckLimits validates the limits of an officer's approval. The added argument is the number of
+// rounds that operators have added to the job so far. The approval must state the same number.
+// Otherwise the officer has not seen all the added rounds.
 func (r *Decision) CheckLimits(added uint64) error {
 	switch l := r.Limits; {
 	case l == Limits{}:
@@ -150,15 +153,16 @@ func (r *Decision) CheckLimits(added uint64) error {
 	return nil
 }
 
-// addRounds records that an operator added n rounds. Adding rounds invalidates an approval that has
-// limits.
+// addRounds records that an operator added n rounds to the job. If the officer's approval was
+// limited to the earlier number of rounds, the job is no longer approved.
 func (j *jobHistory) addRounds(n uint64) {
 	j.added += n
 	j.approved = j.approved && (n == 0 || !j.limits.Set)
 }
 
-// checkScope checks a round against the goal and the number of rounds in the job's terms. It counts
-// training rounds instead of comparing round numbers, because evaluation rounds also use numbers.
+// checkScope checks that a new round stays within the job's terms. The round may not wait for more
+// updates than the terms allow, and the job may not exceed its number of training rounds. The round
+// number cannot be used for the second check, because evaluation rounds also have numbers.
 func (j *jobHistory) checkScope(r *RoundOpened) error {
 	if j.terms == nil || j.terms.Scope.IsZero() {
 		return nil

@@ -88,8 +88,8 @@ func DecodeReceipt(b []byte) (Receipt, error) {
 	return r, err
 }
 
-// Refusal is a coordinator's signed statement that an update was not counted and never will be.
-// Index is the Raft log index from which this is true.
+// Refusal is a coordinator's signed statement that an update was not included in its round and
+// never will be. Index is the position in the Raft log from which the statement holds.
 type Refusal struct {
 	Cluster string
 	Job     string

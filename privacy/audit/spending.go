@@ -9,15 +9,19 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Spending is the epsilon that one node's rows have spent over all private jobs. Each value is
-// computed at the Rényi order that minimises it. The value is therefore a guarantee only if the
-// jobs were not chosen based on earlier results. Otherwise, only the federation's cap on epsilon is
-// guaranteed.
+// Spending is the epsilon that one node's rows have spent over all private jobs. Each epsilon is
+// computed at the Rényi order that gives the lowest value. That is a valid guarantee only if no job
+// was chosen based on the results of earlier jobs. Otherwise, only the federation's cap on epsilon
+// is guaranteed.
 type Spending struct {
 	Node    string
-	Epsilon float64     // highest epsilon of any period
-	Base    float64     // epsilon of all days outside Periods, including future days
-	Periods []dp.Period // days read by jobs with a window, ascending; nodes may share this slice
+	Epsilon float64 // Epsilon is the highest epsilon that any of the node's rows has spent.
+	// Base is the epsilon of the rows that arrived on days not listed in Periods. It also applies
+	// to rows that arrive in the future.
+	Base float64
+	// Periods holds, in date order, the epsilon of the rows that jobs with a window have read.
+	// Several nodes may share this slice.
+	Periods []dp.Period
 }
 
 // Spending returns the spending of each of the nodes, with epsilon computed at the given delta.

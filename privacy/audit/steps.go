@@ -14,7 +14,9 @@ type RoundSteps struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	Steps   []int64 // one per vector of an update; the grid spacing is 2^(step/4)
+	// Steps has one value for each vector of an update. The spacing of that vector's quantisation
+	// grid is 2^(step/4).
+	Steps []int64
 }
 
 // Kind returns KindRoundSteps.
@@ -25,9 +27,10 @@ func (r *RoundSteps) visit(v visitor) {
 	list(v, &r.Steps, v.int)
 }
 
-// setSteps checks that the quantisation steps precede the round's updates and are close to the
-// previous steps. In a masked job, the previous round may have recorded no steps. It then checks
-// only that the new steps are within the allowed range.
+// setSteps checks a RoundSteps record. The record must come before the round's first update, and
+// its quantisation step sizes must be close to the previous ones. In a masked job, the previous
+// round may have recorded no step sizes. For such a job, setSteps checks only that the new sizes
+// are within the allowed range.
 func (h *history) setSteps(r *RoundSteps) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {

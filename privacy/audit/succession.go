@@ -12,27 +12,33 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Succeeded records that a node has restored another node's rows, and therefore takes over the
-// privacy budget that the other node has spent.
+// Succeeded records that a node has restored another node's rows from a backup. The new node,
+// called the successor, inherits the privacy budget that the old node has spent on those rows.
 type Succeeded struct {
 	Succession
-	// The following fields are set only if the basis is BasisFinal. They hold the time at which the
-	// old node retired, the SHA-256 of its final ledger, and the old node's signature.
+	// The following fields are set only if the old node retired and signed its final privacy ledger
+	// (BasisFinal). They hold the time at which it retired, the SHA-256 of that ledger, and its
+	// signature.
 	TimeMS    int64
 	Ledger    [32]byte
 	Signature []byte
 }
 
-// Succession records that a node (Node) has restored the rows of another node (From). Basis is one
-// of the Basis constants.
+// Succession records that a node (Node) has restored the rows of another node (From). Basis states
+// how the old node's spent privacy budget is known. It is one of the Basis constants.
 type Succession struct{ Node, From, Basis string }
 
-// Values of Succession.Basis. Each is a reason why the successor's account can be trusted to
-// include everything that the old node has spent.
+// Values of Succession.Basis. When a node restores another node's rows, it must inherit all the
+// privacy budget that the old node has spent. Each value is a way to establish that amount.
 const (
-	BasisFinal = "final" // the old node signed its final ledger; the record revokes that node
-	BasisLog   = "log"   // the old node was revoked, and the node owner trusts the log
-	// the old node spent nothing; it remains a member, and nothing is inherited
+	// BasisFinal means that the old node retired and signed its final privacy ledger. The Succeeded
+	// record also revokes the old node.
+	BasisFinal = "final"
+	// BasisLog means that the old node was revoked, and that the node owner trusts the spending
+	// shown in the audit log.
+	BasisLog = "log"
+	// BasisUnspent means that the old node has spent no privacy budget, so there is nothing to
+	// inherit. The old node remains a member of the federation.
 	BasisUnspent = "unspent"
 )
 
@@ -77,20 +83,25 @@ func (r *Succeeded) message(cluster string) []byte {
 	return w.Buf
 }
 
-// Sign signs the final ledger with the old node's key. The signature covers the successor's name,
-// and a name can only ever be enrolled with one key, so no other machine can use the signature.
+// Sign signs the digest of the old node's final privacy ledger with that node's key. The signature
+// also covers the name of the node that takes over the rows. A name can only ever be enrolled with
+// one key, so no other machine can use the signature.
 func (r *Succeeded) Sign(cluster string, key ed25519.PrivateKey) {
 	r.Signature = seal.Sign(key, domainFinal, r.message(cluster))
 }
 
-// SignedBy reports whether the final ledger was signed with key for the named federation.
+// SignedBy reports whether the record has a valid signature from Sign, made with the given key for
+// the named federation.
 func (r *Succeeded) SignedBy(cluster string, key []byte) bool {
 	return seal.Verify(key, domainFinal, r.message(cluster), r.Signature)
 }
 
-// Check verifies that the successor is the only holder of these rows that can still spend privacy
-// budget. Both the coordinators and the verifier use it. The member callback returns a node's key
-// and whether the node is revoked. The key is nil if the node never enrolled.
+// Check validates the record of a node that takes over another node's rows. If privacy budget was
+// spent on the rows, every other node that has them must be revoked, so that only the new node can
+// spend more. Both the coordinators and the verifier use this check.
+//
+// The member callback returns a node's key and whether the node is revoked. The key is nil if the
+// node never enrolled.
 func (r *Succeeded) Check(
 	cluster string, l Ledger, member func(node string) (key []byte, revoked bool),
 ) error {
@@ -141,15 +152,15 @@ func (h *history) succeed(r *Succeeded) error {
 	return nil
 }
 
-// HasPaid reports whether a node has been charged by any private job, directly or through a
-// succession.
+// HasPaid reports whether a node has spent privacy budget in any job. This includes spending that
+// it inherited by restoring another node's rows.
 func (l Ledger) HasPaid(node string) bool { return l.total(node).jobs > 0 }
 
-// Holders returns the nodes that have held the rows of the given succession, apart from its
-// successor. These are the old node and the nodes linked to it by earlier successions.
+// Holders returns the other nodes that have had the rows that a node (of.Node) is restoring. These
+// are the old node (of.From) and all nodes linked to it by earlier restores of rows.
 //
-// An earlier succession with BasisUnspent is followed in one direction only, from the old node to
-// its successor. It is not followed at all if the given succession has BasisFinal.
+// An earlier restore with BasisUnspent is a one-way link: it leads from its old node to its new
+// node, but not back. Such a link is ignored entirely if of.Basis is BasisFinal.
 func (l Ledger) Holders(of Succession) []string {
 	nodes := []string{of.From}
 	add := func(node string) {
@@ -169,8 +180,9 @@ func (l Ledger) Holders(of Succession) []string {
 	return slices.DeleteFunc(nodes, func(node string) bool { return node == of.Node })
 }
 
-// inherit raises a successor's spent budget, for each job and day, to the maximum that any holder
-// of its rows has spent. It does not modify data that the ledger shares with its copies.
+// inherit updates the ledger after a node has restored another node's rows. For each job and day,
+// it raises the new node's spent privacy budget to the maximum that any node with these rows has
+// spent. It does not modify data that the ledger shares with its copies.
 func (l *Ledger) inherit(s Succession) {
 	holders := l.Holders(s)
 	l.Successions = append(slices.Clip(l.Successions), s)
@@ -193,8 +205,9 @@ func (l *Ledger) inherit(s Succession) {
 	}
 }
 
-// inherited returns a copy of the account with a succession applied. The successor cannot resend
-// the old node's last update, so it is charged for any further attempt at that update's round.
+// inherited returns a copy of the account in which the successor node has spent at least as much
+// privacy budget as the old node (from). The old node's Paid.Last is not copied. The successor
+// cannot resend the old node's last update, so another attempt at that round spends budget again.
 func (a Account) inherited(successor, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
 	paid := a.Paid[successor]
@@ -211,8 +224,9 @@ func (a Account) inherited(successor, from string) *Account {
 	return &a
 }
 
-// MostOf returns the maximum that any of the nodes has spent, by period. It also returns the sorted
-// names of the jobs without a window that have charged any of these nodes.
+// MostOf returns, for the rows of each day, the highest privacy budget that any of the nodes has
+// spent. The second result lists, in sorted order, the jobs in which any of these nodes has spent
+// budget. It omits jobs with a window.
 func (l Ledger) MostOf(nodes []string) (highest dp.Account, entered []string) {
 	for _, node := range nodes {
 		highest = highest.Max(l.Of(node))

@@ -17,8 +17,8 @@ import (
 // Unprotected is the value of JobTerms.Privacy for a job without differential privacy.
 const Unprotected = mechanism.None
 
-// UncoveredStart is the warning to show for a private job with a StartModel, whose initial model is
-// not covered by the job's privacy guarantee.
+// UncoveredStart is the warning to show for a private job that starts from an existing model. The
+// job's privacy guarantee does not cover that initial model.
 const UncoveredStart = mechanism.WarmStartCaveat
 
 // JobTerms records a job's purpose, its privacy protection and its privacy cost. An officer
@@ -32,14 +32,14 @@ type JobTerms struct {
 	Rounds        uint64 // number of training rounds as submitted
 	MinimumCohort uint32
 	Privacy       string // JSON of fedavg.Privacy, or Unprotected
-	// EntryPrice is the one-time cost to a node, RoundPrice is the cost of each training round, and
-	// Budget is the maximum that a node may spend in this job. Each is a dp.Price, or empty for a
-	// non-private job. See dp.Charges.
+	// EntryPrice is the one-time privacy cost of the statistics round, and RoundPrice is the cost
+	// of each training round. Budget is the maximum that a node may spend in this job. Each has one
+	// value per Rényi order (a dp.Price), or is empty for a non-private job. See dp.Charges.
 	EntryPrice, RoundPrice, Budget []int64
 	Masks                          Masks // zero without secure aggregation
 	// FixedGroups and Repeats apply only to masked jobs. FixedGroups is true if the job's groups
 	// never change. Repeats is true if the round after a void training round would compute the same
-	// sum again. In that case, no round may be void.
+	// sum again. A run of such a job cannot continue after a void round.
 	FixedGroups, Repeats bool
 
 	Scope Scope
@@ -152,7 +152,8 @@ func (r *JobTerms) String() string {
 	if r.Purpose != "" {
 		purpose = fmt.Sprintf("purpose %q", r.Purpose)
 	}
-	p, _ := r.Mechanism() // terms with unparsable settings never enter the log
+	// Parsing cannot fail, because the log rejects terms whose privacy settings cannot be parsed.
+	p, _ := r.Mechanism()
 	promise := mechanism.Of(p).Guarantee(p)
 	if mechanism.SharesNoise(p) {
 		_, _, budget := dp.Charges(p)
@@ -220,23 +221,26 @@ func (r *JobTerms) checkPrices() error {
 	return nil
 }
 
-// exceedsEpsilon reports whether the budget lets a node spend more than the job's epsilon. With
-// shared noise, the budget is expressed in the higher costs that assume no honest peers, but the
-// job's epsilon assumes honest peers. It therefore finds the number of rounds that the budget
-// allows, and compares their cost with honest peers against the job's epsilon.
+// exceedsEpsilon reports whether the recorded budget lets a node spend more than the job's epsilon.
+//
+// If nodes share the noise, the two cannot be compared directly. The budget assumes that no other
+// node is honest, whereas the job's epsilon assumes that the other nodes are honest. exceedsEpsilon
+// then finds the number of rounds that the budget allows, computes their cost with honest nodes,
+// and compares that cost with the job's epsilon.
 func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	a := newAccount(r)
 	if !a.Shared {
 		return exceeds(dp.Price(r.Budget), dp.Budget(p.Epsilon, p.Delta), 1)
 	}
 	a.Entry, a.Round = dp.Prices(p)
-	// allow for floating-point rounding
+	// Raise epsilon by one millionth to allow for floating-point rounding.
 	return !a.Cost(a.Most).Within(dp.Budget(p.Epsilon*(1+1e-6), p.Delta))
 }
 
-// exceeds reports whether price a is greater than price b at any Rényi order. Floating-point
-// rounding differs between processors, so it tolerates a relative error of one billionth, plus one
-// unit for each time that the first price was rounded.
+// exceeds reports whether privacy cost a is greater than privacy cost b at any Rényi order.
+// Floating-point rounding differs between processors, so small differences are ignored. The
+// tolerance is about one billionth of a, plus one unit for each time that a was rounded (the
+// roundings argument).
 func exceeds(a, b dp.Price, roundings int64) bool {
 	for i := range a {
 		if a[i] > 0 && a[i]-a[i]>>30-roundings > max(b[i], 0) {
@@ -292,16 +296,19 @@ func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
 	return nil
 }
 
-// WrittenOff charges a private job's remaining rounds after a restore. There is one such record for
-// each private job that had rounds left in the backup. It is unknown how many of those rounds ran
-// before the restore, so every node that the job may invite is charged for all of them.
+// WrittenOff spends the privacy budget of a job's remaining rounds after the coordinators were
+// restored from a backup. There is one such record for each private job that had rounds left in the
+// backup. Any of those rounds may have run before the restore. Every node that the job may invite
+// is therefore charged for all of them.
 type WrittenOff struct {
-	Job       string
-	After, To uint64 // last closed and last planned training round
+	Job string
+	// After is the number of the last training round that had closed in the backup. To is the
+	// number of the last planned training round.
+	After, To uint64
 	Nodes     []string
 	// EveryMS and EveryRounds are set for a recurring job with a window. They are the pause between
-	// runs and the number of rounds per run. Lost runs are charged only to the days whose rows they
-	// may have read.
+	// runs and the number of rounds per run. They determine how many runs the restore may have
+	// lost. A row is charged only for the lost runs that could have read it.
 	EveryMS, EveryRounds uint64
 }
 
@@ -321,7 +328,9 @@ func (r *WrittenOff) visit(v visitor) {
 
 func (h *history) writeOff(r *WrittenOff) error {
 	j := h.jobs[r.Job]
-	ended := j != nil && j.ended != "" // older logs have no write-offs for ended jobs
+	// Only running jobs need this record. It is optional for a job that had already ended, because
+	// older logs do not contain it for such jobs.
+	ended := j != nil && j.ended != ""
 	if h.ledger.Accounts[r.Job] == nil || !h.uncharged[r.Job] && !ended ||
 		r.After != j.trained || r.To < j.terms.Rounds {
 		return fmt.Errorf("the privacy charge for job %q after a restore does not match the rounds "+
@@ -336,8 +345,10 @@ func (h *history) writeOff(r *WrittenOff) error {
 	return h.checkNamed(j, r)
 }
 
-// forgetAfterRestore clears all approvals, because the restore may have lost an officer's halt. It
-// also records which jobs must be charged for lost rounds with a WrittenOff record.
+// forgetAfterRestore clears the approvals of all jobs after a restore from a backup, because an
+// officer may have halted a job after the backup was taken. It also notes that each running private
+// job now needs a WrittenOff record, which spends the privacy budget of rounds that may have been
+// lost.
 func (h *history) forgetAfterRestore() {
 	for _, j := range h.jobs {
 		j.approved = false

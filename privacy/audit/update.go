@@ -17,12 +17,13 @@ const (
 	KindUpdateSettled
 )
 
-// JobUpdated records the terms that a recurring job will have from its next run. It replaces any
-// pending update.
+// JobUpdated records new terms for a recurring job, which take effect at its next run. It replaces
+// any earlier change that has not yet taken effect.
 //
-// An approval of the new terms also covers the job's current terms, unless the update narrows them.
-// While a narrowing update is approved and pending, no round may open, and the update cannot be
-// replaced or withdrawn.
+// If an officer approves the new terms, the job may normally continue under its current terms until
+// then. The exception is a change that forbids something that the current terms allow (see
+// JobTerms.NarrowedBy). Once such a change is approved, no round may open until it takes effect,
+// and it cannot be replaced or withdrawn.
 type JobUpdated struct{ Terms JobTerms }
 
 // Kind returns KindJobUpdated.
@@ -30,14 +31,15 @@ func (*JobUpdated) Kind() Kind { return KindJobUpdated }
 
 func (r *JobUpdated) visit(v visitor) { r.Terms.visit(v) }
 
-// UpdateSettled records that a pending job update took effect or was withdrawn by an operator. When
-// an update takes effect, the job waits for its next run, and its strategy state is reset.
+// UpdateSettled records that a pending change of a job's terms (see JobUpdated) took effect, or
+// that an operator withdrew it. When the change takes effect, the job waits for its next run, and
+// its strategy state is reset.
 type UpdateSettled struct {
 	Job       string
 	Withdrawn bool
 	Spec      [32]byte // digest of the job's specification from now on
-	// EndsApproval is true if the update goes beyond the job's previous terms and no officer has
-	// approved the update.
+	// EndsApproval is true if the job loses its approval. This happens if the new terms allow more
+	// than the previous terms did, and no officer has approved the new terms.
 	EndsApproval bool
 }
 
@@ -52,8 +54,8 @@ func (r *UpdateSettled) visit(v visitor) {
 }
 
 // CheckUpdate returns an error if a job's current terms (r) may never be changed to the new terms
-// (next), even with an approval. The coordinators' state.Apply depends on it, so its rules must
-// never change.
+// (next), even with an officer's approval. The coordinators' replicated state machine (state.Apply)
+// depends on CheckUpdate, so these rules must never change.
 func (r *JobTerms) CheckUpdate(next *JobTerms) error {
 	const newJob = "; submit a new job with a different name"
 	was, now := &r.Scope, &next.Scope
@@ -97,9 +99,10 @@ func (r *JobTerms) samePlan(o *JobTerms) bool {
 		slices.Equal(r.EntryPrice, o.EntryPrice) && slices.Equal(r.RoundPrice, o.RoundPrice)
 }
 
-// Covers reports whether an approval of the current terms (r) also applies to the updated terms
-// (next), which must have passed CheckUpdate. A covered update may read fewer columns, train less
-// and add protection. The coordinators' state.Apply depends on it, so its rules must never change.
+// Covers reports whether an officer's approval of the current terms (r) also applies to the new
+// terms (next). That is the case if the new terms only read fewer columns, train less or add
+// protection. The new terms must have passed CheckUpdate. The coordinators' replicated state
+// machine (state.Apply) depends on Covers, so these rules must never change.
 func (r *JobTerms) Covers(next *JobTerms) bool {
 	was, now := &r.Scope, &next.Scope
 	known := map[string]bool{}
@@ -118,22 +121,26 @@ func (r *JobTerms) Covers(next *JobTerms) bool {
 		now.Trainer == was.Trainer && (r.MayRenew() || !next.MayRenew())
 }
 
-// NarrowedBy reports whether the current terms (r) allow something that the updated terms (next) do
-// not. The coordinators' state.Apply depends on it, so its rules must never change.
+// NarrowedBy reports whether the new terms (next) forbid something that the current terms (r)
+// allow. The coordinators' replicated state machine (state.Apply) depends on NarrowedBy, so these
+// rules must never change.
 func (r *JobTerms) NarrowedBy(next *JobTerms) bool {
 	return next.CheckUpdate(r) != nil || !next.Covers(r)
 }
 
-// asRecorded returns a copy of the conditions. An empty list becomes nil, as it does after
-// decoding.
+// asRecorded returns a copy of the conditions in which an empty list is nil, as it is in a decoded
+// record. This lets reflect.DeepEqual compare decoded and newly built terms.
 func asRecorded(where []Condition) []Condition { return append([]Condition(nil), where...) }
 
-// pendingUpdate is a job update that has not taken effect yet.
+// pendingUpdate is a change of a job's terms that has not taken effect yet.
 type pendingUpdate struct {
-	terms           *JobTerms
-	exceedsApproval bool // true if the job's approval does not cover the update
-	// binds is true if the update narrows the job's terms and the latest decision approves it. No
-	// round may then open until the update takes effect.
+	terms *JobTerms
+	// exceedsApproval is true if the officer's approval of the job does not extend to the new
+	// terms.
+	exceedsApproval bool
+	// binds is true if an officer's latest decision approves the new terms, and they forbid
+	// something that the current terms allow. No round may then open until the new terms take
+	// effect.
 	binds bool
 }
 
@@ -153,9 +160,9 @@ func (h *history) update(r *JobUpdated) error {
 	return nil
 }
 
-// termsNamed returns the digest of the terms that a decision must refer to. That is the pending
-// update's digest if the decision approves the update, and otherwise the digest of the job's
-// current terms.
+// termsNamed returns the digest of the job terms that an officer's decision must refer to. If the
+// decision approves a pending change of the terms, this is the digest of the new terms. Otherwise
+// it is the digest of the current terms.
 func (j *jobHistory) termsNamed(d *Decision) [32]byte {
 	if j.approvesUpdate(d) {
 		return d.Terms
@@ -167,8 +174,8 @@ func (j *jobHistory) approvesUpdate(d *Decision) bool {
 	return j.update != nil && d.Action == DecideApprove && d.Terms == j.update.terms.Digest()
 }
 
-// applyDecision records the effect of a decision on the job's pending update. Only the latest
-// decision applies.
+// applyDecision records whether an officer's decision approves the pending change of the job's
+// terms. Each decision overrides the previous one.
 func (j *jobHistory) applyDecision(d *Decision) {
 	if u := j.update; u != nil {
 		u.exceedsApproval = !j.approvesUpdate(d) && !j.terms.Covers(u.terms)
@@ -210,15 +217,16 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 	return nil
 }
 
-// update marks a private job's account if the updated terms allow new statistics rounds.
+// update sets Account.Renews if the new terms of a private job allow its statistics round to run
+// again.
 func (l *Ledger) update(r *JobUpdated) {
 	if a := l.Accounts[r.Terms.Job]; a != nil && r.Terms.Scope.Renews {
 		a.Renews = true
 	}
 }
 
-// settle ensures that the next attempt at any round is charged after an update takes effect,
-// because nodes draw fresh noise when the settings change.
+// settle updates the ledger when new terms of a private job take effect. Nodes draw fresh noise
+// when the settings change, so the next attempt spends privacy budget even if it repeats a round.
 func (l *Ledger) settle(r *UpdateSettled, inPlace bool) {
 	a := l.Accounts[r.Job]
 	if a == nil || r.Withdrawn {

@@ -17,26 +17,30 @@ import (
 // whatever the bundle contains.
 type Report struct {
 	OK bool // true if every check passed and the root matches the fingerprint
-	// Self is true if every check passed but no fingerprint was given to compare the root with. The
-	// bundle is then only known to be self-consistent.
+	// Self is true if every check passed, but the caller gave no fingerprint of a trusted root
+	// certificate. The bundle is then only known to be self-consistent.
 	Self bool
-	// Newer is true if the log contains records that this version of choir cannot read, such as
-	// those written by a later version. Nothing from the first such record on was checked, so those
-	// records could also be forged.
+	// Newer is true if the log contains a record that this version of choir cannot read, such as
+	// one written by a later version. That record and all later ones were not checked, so they
+	// could also be forged.
 	Newer   bool
 	Cluster string
 	Records int
 	Rounds  int // number of closed rounds
-	// AsOf is the log's last date, at which the signers' certificates were validated. Only the
-	// signers attest to this date.
+	// AsOf is the log's last date. The certificates of the coordinators that signed the log head
+	// were validated as of this date. The date comes from those coordinators and is not verified
+	// independently.
 	AsOf     time.Time
 	Checks   []Check
 	Roots    []RootReport // the federation's roots, oldest first, according to the records
 	Officers []string     // SHA-256 digests of the current officers' public keys
-	// Spending has an entry for each node that a private job has charged, sorted by name. It is
-	// empty if the history is invalid.
+	// Spending lists the privacy budget that each node has spent, sorted by node name. It omits
+	// nodes that have not been charged by any private job. It is empty if a record of the log is
+	// invalid.
 	Spending []Spending
-	Delta    float64 // delta used for Spending: the cap's delta, or 1e-5
+	// Delta is the delta at which the epsilons in Spending are computed. It is the delta of the
+	// federation's cap on epsilon, or 1e-5 if there is no cap.
+	Delta float64
 }
 
 // Check is the result of one verification check.
@@ -55,8 +59,8 @@ func (r *Report) add(name string, err error, detail string) {
 	r.Checks = append(r.Checks, Check{Name: name, OK: err == nil, Detail: printable(detail)})
 }
 
-// printable replaces characters that could control a terminal. Names in a bundle are untrusted
-// input.
+// printable replaces characters that could control a terminal. This is needed because the names in
+// a bundle are untrusted input.
 func printable(s string) string {
 	return strings.Map(func(c rune) rune {
 		if unicode.IsPrint(c) {
@@ -135,14 +139,16 @@ func VerifyFile(file io.ReadSeeker, fingerprint string, now time.Time) (Report, 
 	return Verify(all, fingerprint, now), nil
 }
 
-// root checks that the fingerprint belongs to one of the federation's roots, and reports which. It
-// warns about a retired root, because someone who stole that root's key could forge a bundle that
-// passes the same checks.
+// root checks that the fingerprint belongs to one of the federation's root certificates, and adds
+// the result to the report. It adds a warning if that root was retired. Someone who stole the
+// retired root's key could forge a bundle that passes the same checks.
 func (r *Report) root(b *Bundle, h *history, fingerprint string) {
 	founding := seal.Fingerprint(b.Root)
 	roots := h.roots
 	if len(roots) == 0 || roots[0].Fingerprint != founding {
-		roots = []RootReport{{Fingerprint: founding}} // the "signatures" check reports this problem
+		// The log has no valid first record, or that record names a different root than the bundle
+		// does. The "signatures" check reports the problem, so continue with the bundle's root.
+		roots = []RootReport{{Fingerprint: founding}}
 	}
 	i := slices.IndexFunc(roots, func(x RootReport) bool { return x.Fingerprint == fingerprint })
 	switch {
