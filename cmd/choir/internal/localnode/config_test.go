@@ -11,7 +11,8 @@ import (
 
 func TestConfigAcceptsNames(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node.yaml")
-	text := "{name: 北京店, dir: node, models: [订单, plain], trainer: {models: {订单: {command: [x]}}}}"
+	text := "{name: 北京店, dir: node, models: [订单, plain], " +
+		"trainer: {command: [x], models: {订单: {command: [x]}}}}"
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
