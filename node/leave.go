@@ -25,7 +25,9 @@ func (n *Node) Leave(ctx context.Context, how Leaving) error {
 		return err
 	}
 	quit := n.quit.Load()
-	if quit == nil { // the node is not running, so its list of coordinators may be out of date
+	// A node that is not running may have an outdated list of coordinators, so look up the current
+	// ones first.
+	if quit == nil {
 		n.member.Discover(ctx, n.client.Addresses())
 	}
 	receipt, err := n.member.Withdraw(ctx)

@@ -11,7 +11,8 @@ import (
 // liveMetricsCollector exports the latest live metrics of the served models to Prometheus.
 type liveMetricsCollector struct{ watch *livemetrics.Monitor }
 
-// Describe sends no descriptors, which makes this an unchecked Prometheus collector.
+// Describe deliberately sends no metric descriptors. Prometheus then treats the collector as
+// unchecked, and accepts whichever metrics Collect sends.
 func (liveMetricsCollector) Describe(chan<- *prometheus.Desc) {}
 
 func (m liveMetricsCollector) Collect(out chan<- prometheus.Metric) {
@@ -21,7 +22,8 @@ func (m liveMetricsCollector) Collect(out chan<- prometheus.Metric) {
 		}
 		one, err := prometheus.NewConstMetric(prometheus.NewDesc(name, help, nil, labels),
 			prometheus.GaugeValue, *value)
-		if err == nil { // skip label values that are not valid UTF-8
+		// NewConstMetric fails if a label value is not valid UTF-8. Such a metric is skipped.
+		if err == nil {
 			out <- one
 		}
 	}

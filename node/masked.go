@@ -8,8 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// observeStep notifies the observer that a step of a masked round is starting. If it returns an
-// error, the node drops out of the round.
+// observeStep is called when a step of a masked round starts, and notifies the Observer. It returns
+// an error if a simulation makes the node drop out of the round at this step.
 func (n *Node) observeStep(key *choirv1.RoundKey, step choirv1.Step) error {
 	name := masking.StepName(step)
 	if f := n.deps.Observe.Step; f != nil {

@@ -73,7 +73,9 @@ func (m *metrics) observe(n *Node) {
 		func() float64 { return float64(min(len(n.damages()), 1)) })
 	gauge("choir_node_damaged_rows", "Rows in the store that cannot be read.", nil,
 		func() (rows float64) {
-			all, _ := n.tables.All() // tables that cannot be opened are reported by the next gauge
+			// The error can be ignored, because the choir_node_store_damaged gauge reports tables
+			// that cannot be opened.
+			all, _ := n.tables.All()
 			for _, table := range all {
 				rows += float64(table.DamagedRows())
 			}
@@ -110,7 +112,8 @@ func (t rowCountCollector) Collect(out chan<- prometheus.Metric) {
 		for part, rows := range table.Rows {
 			m, err := prometheus.NewConstMetric(t.desc, prometheus.GaugeValue, float64(rows), table.Name,
 				string(part))
-			if err == nil { // skip label values that are not valid UTF-8
+			// NewConstMetric fails if a label value is not valid UTF-8. Such a metric is skipped.
+			if err == nil {
 				out <- m
 			}
 		}

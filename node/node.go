@@ -46,26 +46,28 @@ import (
 // Node is a member of a federation that trains on its own data and serves predictions. Create it
 // with New and start it with Run.
 type Node struct {
-	cfg  Config
-	deps Deps // Node.open replaces deps.Now with the identity's corrected clock
+	cfg Config
+	// deps holds the node's dependencies. Node.open replaces deps.Now with a clock that is
+	// corrected if the machine's clock appears to be wrong.
+	deps Deps
 	env  environment
 	box  *seal.Box // encrypts the identity and other small files
 
-	// Federation membership.
+	// The fields in this group handle the node's membership of the federation.
 	id       *identity.Identity
-	officers *identity.Officers // used only by Run's goroutine
+	officers *identity.Officers // officers may be used only by the goroutine that calls Run.
 	client   *transport.Client
 	member   *membership.Member
 	witness  *witness.Witness
 	orders   *orders.Follower
 
-	// Stored rows, their privacy budget and erasure.
+	// The fields in this group handle the stored rows, their privacy budget and their erasure.
 	tables   *store.Tables
 	budget   *Budget
 	eraser   *erasure.Eraser
 	erasures *erasure.Queue
 
-	// Training rounds.
+	// The fields in this group handle training rounds.
 	schedule *schedule.Schedule
 	trainer  *training.Trainer
 	cache    *blobs.Cache
@@ -74,7 +76,7 @@ type Node struct {
 	sessions *masking.Sessions
 	worker   *worker.Worker
 
-	// Releases and predictions.
+	// The fields in this group install releases and serve predictions.
 	server     *inference.Server // nil unless Config.HTTP or Config.InProcess is set
 	evaluator  *acceptance.Evaluator
 	releases   *releases.Follower
@@ -97,8 +99,9 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err := erasure.CheckNotLeft(cfg.Dir); err != nil {
 		return nil, err
 	}
-	// Check that an identity exists before opening the data key, because opening it creates one if
-	// there is none. Another process may be enrolling in this directory and creating its own key.
+	// Check that the node is enrolled before opening its data encryption key, because opening the
+	// key creates a new one if there is none. That could conflict with another process that is
+	// enrolling in this directory and creating its own key.
 	if !identity.Exists(cfg.Dir) {
 		return nil, notEnrolled(cfg)
 	}
@@ -110,7 +113,8 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if deps.Lab != nil {
 		n.env = simulatedEnvironment(deps.Lab, cfg.Name)
 	} else {
-		// Look up deps.Now on each call, because Node.open replaces it.
+		// Node.open later replaces deps.Now with a corrected clock, so pass a function that reads
+		// the field on each call.
 		n.env = deployedEnvironment(func() time.Time { return n.deps.Now() })
 	}
 	if n.id, err = identity.Load(cfg.Dir, n.box); err != nil {
@@ -144,7 +148,8 @@ func notEnrolled(cfg Config) error {
 // Tables returns the tables that hold the node's private data.
 func (n *Node) Tables() *store.Tables { return n.tables }
 
-// Store returns the table of a node that has only one. See Tables.Main.
+// Store returns the node's default table. It is meant for nodes that have only one table; see
+// Tables.Main.
 func (n *Node) Store() *store.Store { return n.tables.Main() }
 
 // Address returns the address of the prediction server, or "" if there is none.

@@ -68,8 +68,8 @@ func (n *Node) open(dataKey *seal.Box) (err error) {
 	return n.openMonitoring()
 }
 
-// openClient switches the node to the identity's corrected clock, and creates the client for calls
-// to the coordinators.
+// openClient creates the client for calls to the coordinators. It first replaces deps.Now with a
+// clock that is corrected if the machine's clock appears to be wrong.
 func (n *Node) openClient() error {
 	if err := n.id.OpenClock(n.cfg.Dir, n.box, n.deps.Now); err != nil {
 		return err
@@ -240,8 +240,9 @@ func (n *Node) connectAdapter() {
 	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Prune
 }
 
-// openErasure connects the eraser to every component that holds data derived from rows, and
-// configures row expiry. The machine argument is the system clock, without the node's correction.
+// openErasure sets up the erasure and expiry of rows, and connects the eraser to every component
+// that holds data derived from rows. The machine argument is the system clock itself, unlike
+// deps.Now, which may have been corrected.
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },

@@ -25,14 +25,17 @@ func (n *Node) pollRequest(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	return req
 }
 
-// jobsWithState returns the jobs for which the node has cached models, encoders or column checks.
+// jobsWithState returns the names of the jobs for which the node has cached models, keeps text
+// encoders or monitors its columns. Polls list these jobs, and the reply names those whose data can
+// be dropped.
 func (n *Node) jobsWithState() []string {
 	jobs := slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs())
 	slices.Sort(jobs)
 	return slices.Compact(jobs)
 }
 
-// pollRequestDuringTask returns a poll request without the state that a running task modifies.
+// pollRequestDuringTask returns a poll request that is safe to build while a task is running. It
+// omits the fields whose values the task modifies, which pollRequest adds.
 func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releases.Versions(),
@@ -41,7 +44,8 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastAnnounced(),
 	}
 	req.Roster = n.member.KnownRoster()
-	// Use a short poll, so that the node soon receives the permission to report metrics.
+	// The node has releases, but no valid permission to report their metrics. That permission
+	// arrives in a poll reply, so ask the coordinator to reply soon.
 	if len(req.Versions) > 0 && !n.permission.Load().isValid() {
 		req.WaitMs = uint64(minPoll.Milliseconds())
 	}
@@ -57,7 +61,9 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	req := n.pollRequest(finished)
-	if n.sessions.NextUpload() != nil { // an upload became ready too early to cancel this poll
+	// A masked update is ready to upload. It would normally cancel the poll, but it became ready
+	// before beforePoll set up that cancellation, so skip the poll.
+	if n.sessions.NextUpload() != nil {
 		return nil
 	}
 	current, stop := n.worker.UntilDataChange(current, req.Unfit)
@@ -71,8 +77,9 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	return &pollResult{req, reply}
 }
 
-// dropEndedJobs removes the cached blobs of jobs that have ended. It does nothing while a release
-// is waiting to be installed, because the release is usually one of those cached blobs.
+// dropEndedJobs removes the cached data of jobs that the poll reply lists as ended. It does nothing
+// while a release is waiting to be installed, because the release's model is usually among the
+// cached blobs.
 func (n *Node) dropEndedJobs(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	if n.releases.HasQueued() {
 		return
@@ -121,23 +128,25 @@ func (n *Node) handlePollReply(
 	n.client.PreferAdvised(reply.Addresses)
 	n.releases.HandlePollReply(req.Versions, reply)
 	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
-	// If the reply offers a release that the node already has, back off. Otherwise a faulty
-	// coordinator could cause a busy loop.
+	// If the reply announces a release that the node already has, wait before polling again.
+	// Otherwise a faulty coordinator could cause a busy loop by announcing that release in every
+	// reply.
 	if slices.ContainsFunc(reply.Releases, known) {
 		reply.ComeBackMs = max(reply.ComeBackMs, uint64(n.cfg.Poll.Milliseconds()))
 	}
 }
 
 // waitIdle sleeps after a poll that led to no completed work. It returns early if the node has
-// something to send that a round may be waiting for: a declined task, a masked update or a change
-// of schedule mode.
+// something to report that a round may be waiting for: a declined task, a masked update, or a call
+// to Pause, TrainNow or Resume.
 func (n *Node) waitIdle(ctx, sameMode context.Context, reply *choirv1.PollReply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(sameMode, cancel)()
 	n.sessions.OnPending(cancel)
 	if !n.worker.HasPending() {
-		_ = pause.For(ctx, idleDelay(reply)) // the caller checks for cancellation
+		// If ctx is cancelled during the pause, the caller detects that.
+		_ = pause.For(ctx, idleDelay(reply))
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // Run runs the node until ctx is cancelled or the node leaves its federation. It first finishes
 // interrupted work, then polls for tasks and releases. When ctx is cancelled, Run notifies a
 // coordinator that the node is stopping, and returns nil within half a second. An update that is
-// still being sent remains in the spool.
+// still being uploaded stays on disk until the next Run.
 func (n *Node) Run(ctx context.Context) error {
 	if p := n.cfg.rules(); p.Protects() && p.Epsilon == 0 {
 		n.deps.Log.Warn("the policy allows private jobs with any epsilon; set policy.epsilon to limit it")
@@ -33,8 +33,9 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.env.startRetention(n, ctx)()
 	n.releases.RepairVersions()
 	n.releases.FinishRecalls()
-	// If the node has lost its recall orders, any saved release may have been recalled. The
-	// releases are then downloaded again once the orders are known.
+	// Do not load the saved releases if the node has lost its record of recall orders, because any
+	// of them may have been recalled. The node downloads its releases again once it has received
+	// the orders.
 	if !n.orders.LacksRecalls() {
 		n.releases.LoadSaved()
 	}
@@ -72,11 +73,13 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 	if err := n.worker.Start(ctx); err != nil {
 		return nil, err
 	}
-	// Initialise the finished attempts from the journal, because coordinators offer old rounds
-	// again while they replay their log.
+	// Load the attempts that the node has already finished from its journal of sent updates. Polls
+	// must list these attempts, because a coordinator offers old rounds again while it replays its
+	// log.
 	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
 	queries := n.outbox.Journal.Queries()
-	var next *pollResult // result of a poll made during the previous task
+	// next holds the result of a poll that was already made during the previous task, or nil.
+	var next *pollResult
 	for ctx.Err() == nil {
 		p := next
 		next, finished = nil, queries.Expire(finished, n.deps.Now())
@@ -95,7 +98,8 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 		reply := p.reply
 		n.dropEndedJobs(p.req, reply)
 		if err := n.worker.SettleStrategyState(reply.Ended); store.IsDiskFull(err) {
-			// Not fatal: the coordinators will report the end of the attempt again.
+			// A full disk is not fatal here. The coordinators will report the end of the attempt
+			// again, and the node then tries again to save the strategy's state.
 			n.deps.Log.Warn("could not save the strategy's state", "error", err)
 		} else if err != nil {
 			return nil, err
@@ -149,12 +153,13 @@ func (n *Node) serveAll() (stop func(), err error) {
 }
 
 // announceShutdown notifies a coordinator that the node is stopping, so that rounds do not wait for
-// the node. If a slow transfer was interrupted and will resume after a restart, it reports that
-// transfer, so that its round can still wait.
+// the node. The exception is a task whose slow download or upload can resume after a restart. The
+// message names that task, so that its round can keep waiting.
 func (n *Node) announceShutdown(ctx context.Context, finished []*choirv1.RoundKey) {
 	req := n.pollRequest(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()
-	req.Resting = true // for older coordinators, which do not support Leaving
+	// Older coordinators ignore the Leaving field, so also report that the node accepts no tasks.
+	req.Resting = true
 	n.client.Goodbye(context.WithoutCancel(ctx), req)
 }
 
@@ -172,8 +177,8 @@ func (n *Node) followOrders(ctx context.Context) (stop func()) {
 }
 
 // startBackground runs the node's background work until ctx is cancelled or stop is called. This
-// includes scrubbing the store, encoding texts, checking columns against jobs' schemas, training
-// personal and local models, and computing live metrics.
+// includes scanning the tables for damage, encoding texts, checking columns against jobs' schemas,
+// training personal and local models, and computing live metrics.
 func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	scrubInterval = 24 * time.Hour // how often the whole store is read
-	// scrubCheckInterval is how often to check whether a scrub is due. One long sleep would miss
-	// changes of the clock.
+	// scrubInterval is how often the node reads all of its tables to detect damage.
+	scrubInterval = 24 * time.Hour
+	// scrubCheckInterval is how often the node checks whether it is time to scan its tables for
+	// damage. A single sleep for the whole scrubInterval would not notice changes of the clock.
 	scrubCheckInterval = 10 * time.Minute
 )
 
@@ -22,7 +23,9 @@ func (n *Node) scrub(ctx context.Context) {
 	for ctx.Err() == nil {
 		if now := n.deps.Now(); now.Sub(last) >= scrubInterval || now.Before(last) {
 			last = now
-			all, _ := n.tables.All() // tables that cannot be opened are reported by Damage below
+			// The error can be ignored, because the call to Damage below reports tables that cannot
+			// be opened.
+			all, _ := n.tables.All()
 			for _, table := range all {
 				if err := table.Scrub(ctx); err != nil && ctx.Err() == nil {
 					n.deps.Log.Error("scrubbing the store failed", "table", table.Schema().Name, "error", err)
@@ -32,6 +35,7 @@ func (n *Node) scrub(ctx context.Context) {
 				n.deps.Log.Error("the store is damaged", slog.String("reason", why))
 			}
 		}
-		_ = pause.For(ctx, scrubCheckInterval) // the loop condition handles cancellation
+		// If ctx is cancelled during the pause, the loop condition detects that.
+		_ = pause.For(ctx, scrubCheckInterval)
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"choir.example/node/internal/releases"
 )
 
-// SavedSchemas returns the schemas of the releases that a stopped node will serve when it starts.
-// Use it with Tables.SetServed.
+// SavedSchemas reads the releases that are saved in a stopped node's directory, and returns the
+// schemas of those that the node will serve when it starts. It is meant for the callback of
+// Tables.SetServed when the node is not running.
 func SavedSchemas(cfg Config) []*schemas.Schema {
 	if cfg.HTTP == "" && !cfg.InProcess {
 		return nil

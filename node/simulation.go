@@ -12,9 +12,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Simulation drives the nodes of an experiment. These nodes run in one process, have no data of
-// their own, and share a small number of training slots. The Simulation supplies their examples and
-// decides when and how much they train. Nodes call it concurrently.
+// Simulation drives the nodes of an experiment. These nodes run in one process and have no data of
+// their own. They take turns to use a small number of training workspaces (see Slot). The
+// Simulation supplies their examples and decides when and how much they train. Nodes call it
+// concurrently.
 type Simulation = Lab
 
 // Lab is the former name of Simulation. The interface is still declared under this name, because
@@ -22,17 +23,17 @@ type Simulation = Lab
 //
 // Deprecated: Use Simulation.
 type Lab interface {
-	// Part returns the number of local epochs that a node trains in a round; 0 means the job's
-	// setting. A non-empty second result (absent) is the reason why the node sends no update in
-	// that round.
+	// Part determines how a node participates in a round. It returns the number of local epochs to
+	// train, or 0 for the job's setting. If absent is not empty, the node sends no update in that
+	// round and gives absent as the reason.
 	Part(node, job string, round uint64) (epochs int, absent string)
 	// Take waits for a free slot and fills it with the node's training examples. The node holds the
 	// slot until it calls Return.
 	Take(ctx context.Context, node string) (*Slot, error)
-	// Computed is called after a node has trained in a round, with its update u or with the error.
-	// The update is valid only during the call. If Computed returns nil, the node sends u. If it
-	// returns a function, the node releases its slot and sends that function's result instead. The
-	// function may wait for other nodes.
+	// Computed is called after a node has trained in a round, with the resulting update or error.
+	// The update is valid only during the call. If Computed returns nil, the node sends the update.
+	// To replace the update, Computed returns a function. The node then releases its slot, calls
+	// the function and sends its result. The function may block until other nodes have trained.
 	Computed(node string, round uint64, u *fedavg.Update,
 		err error) (substitute func(ctx context.Context) (*fedavg.Update, error))
 	// Return frees a slot.
@@ -46,7 +47,9 @@ type Slot struct {
 	// while a node holds the slot.
 	X, Y    []float32
 	Trainer *outside.Program // trainer of an external model; nil for other models
-	Steps   []int32          // step sizes of the adaptive codec in this round; set by the node
+	// Steps holds this round's quantisation step sizes if the job uses the adaptive codec. The node
+	// sets it before it calls Computed.
+	Steps []int32
 
 	inner training.Slot
 }
@@ -63,27 +66,44 @@ type Place = Slot
 // environment holds the behaviour that differs between a deployed and a simulated node. It is
 // created once, by New.
 type environment struct {
-	host       training.Host
-	tensors    training.Tensors
-	epochClock func() time.Time // times the epochs, so that a slow node trains fewer; may be nil
+	host    training.Host
+	tensors training.Tensors
+	// epochClock is used to time training epochs, so that a slow node can train fewer of them. It
+	// is nil in a simulation.
+	epochClock func() time.Time
 	// enterStep returns an error if the node should drop out of a masked round at this step.
 	enterStep func(round uint64, step string) error
 
-	// work implements Node.work.
+	// work runs a task. Node.work calls it and documents its results.
 	work func(*Node, context.Context, *choirv1.Task, []*choirv1.RoundKey) (bool, *pollResult)
-	// startRetention and startBackground run background work on the node's rows until stop is
-	// called.
+	// startRetention starts the expiry and erasure of rows, and startBackground starts the other
+	// background work on rows. The work runs until stop is called. In a simulation, both do
+	// nothing.
 	startRetention, startBackground func(n *Node, ctx context.Context) (stop func())
 	announceShutdown                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
 
-	// Options for other components.
-	durable         bool // keep the spool on disk; sync the journal and masked-round records
-	keepTransfers   bool // resume transfers after a restart
-	keepAllBlobs    bool // keep fetched blobs even if no delta download needs them
-	probeSilence    bool // switch away from a coordinator that stops responding
-	shortenTasks    bool // tasks omit data that the node already has, and embed small models
-	reportCondition bool // polls include live metrics, import times and disk space
-	reportUnfit     bool // polls list the jobs that are incompatible with the node's data
+	// The following options are passed to the node's components. All of them are true for a
+	// deployed node and false for a simulated one.
+	// If durable is true, updates are stored on disk until they are acknowledged. The journal of
+	// sent updates and the records of masked rounds are also synced to disk.
+	durable bool
+	// If keepTransfers is true, partial downloads and uploads are saved so that they can resume
+	// after a restart.
+	keepTransfers bool
+	// If keepAllBlobs is true, downloaded blobs are cached for every job. Otherwise they are cached
+	// only for jobs whose models are sent as diffs.
+	keepAllBlobs bool
+	// If probeSilence is true, the node checks whether a silent coordinator is alive, and switches
+	// to another one if it is not.
+	probeSilence bool
+	// If shortenTasks is true, coordinators may omit data that the node already has from a task,
+	// and may embed a small model in it.
+	shortenTasks bool
+	// If reportCondition is true, polls include the node's live metrics, import times and disk
+	// space.
+	reportCondition bool
+	// If reportUnfit is true, polls list the jobs whose requirements the node's data does not meet.
+	reportUnfit bool
 }
 
 // deployedEnvironment returns the environment of a node on its own machine.
@@ -106,8 +126,9 @@ func neverDropOut(uint64, string) error { return nil }
 var errDropOut = &masking.Refusal{Err: errors.New("the experiment simulates a dropout of the node")}
 
 // simulatedEnvironment returns the environment of a node in a simulation. Many such nodes share one
-// process, and they have no stored rows. The simulation decides which nodes participate and rounds
-// wait for all of them, so the nodes do not poll during a task or announce their shutdown.
+// process, and they have no stored rows. The simulation decides which nodes participate, and each
+// round waits for all of them. The nodes therefore do not need to poll during a task or announce
+// their shutdown.
 func simulatedEnvironment(s Simulation, node string) environment {
 	noRows := func(*Node, context.Context) func() { return func() {} }
 	e := environment{

@@ -34,24 +34,25 @@ type Status struct {
 	// CertificateExpires is when the node's certificate expires. The node renews it well before
 	// then.
 	CertificateExpires time.Time `json:"certificate_expires"`
-	// table name, if there is only one table
+	// Schema is the name of the node's table. It is set only if the node has a single table.
 	Schema string `json:"schema,omitempty"`
-	// row counts of all tables, by split
+	// Rows is the number of rows in each split, summed over all tables.
 	Rows   map[store.Part]int `json:"rows"`
-	Tables []store.Table      `json:"tables"` // sorted by name
-	// Expiry lists the tables that have a retention period. For each table, it reports how many
-	// expired rows are hidden but not yet destroyed, and why.
+	Tables []store.Table      `json:"tables"` // Tables describes the node's tables, sorted by name.
+	// Expiry has an entry for each table that has a retention period. Expired rows are first hidden
+	// from use and later destroyed. The entry reports how many are still waiting to be destroyed,
+	// and why.
 	Expiry []store.Expiry `json:"expiry,omitempty"`
 	// Erasing is true while the erasure of a customer's rows is unfinished.
 	Erasing bool  `json:"erasing,omitempty"`
 	Memory  int64 `json:"memory"` // memory limit in bytes
 	// Erasures lists officers' erasure orders that the node owner can still cancel.
 	Erasures []Erasure `json:"erasures,omitempty"`
-	// Cuts describes the rows that the node skips because of a limit, and names the setting that
-	// imposes the limit.
+	// Cuts has a message for each configured limit that makes the node skip some of its rows. The
+	// message names the setting that imposes the limit.
 	Cuts []string `json:"cuts,omitempty"`
-	// Texts reports the progress of encoding the stored texts. It also reports the rows for which
-	// only hashes are stored instead of the text. It is never sent to the coordinators.
+	// Texts reports how far the text encoders have got with the stored texts. It also reports the
+	// rows that store only hashes of their text. It is never sent to the coordinators.
 	Texts []embedding.Status `json:"texts,omitempty"`
 	// Encoders lists the pretrained text encoders that the node has or is downloading.
 	Encoders []encodercache.Status `json:"encoders,omitempty"`
@@ -61,18 +62,24 @@ type Status struct {
 	// HeadRecords is the number of audit log records covered by the newest log head that the node
 	// has verified.
 	HeadRecords uint64 `json:"head_records,omitempty"`
-	Fork        string `json:"fork,omitempty"` // describes a detected audit log fork and what to do
+	// Fork describes a fork of the audit log that the node has detected, and how to recover. It is
+	// empty if the node has detected none.
+	Fork string `json:"fork,omitempty"`
 	// Damaged describes damage that the node has not repaired, and how to fix it.
-	Damaged string                 `json:"damaged,omitempty"`
-	Resting string                 `json:"resting,omitempty"` // why the node is not accepting tasks
-	Doing   string                 `json:"doing,omitempty"`   // the task in progress
-	Models  []inference.ModelInUse `json:"models"`            // served releases
+	Damaged string `json:"damaged,omitempty"`
+	// Resting is the reason why the node is not accepting tasks. It is empty if the node accepts
+	// them.
+	Resting string `json:"resting,omitempty"`
+	// Doing describes the task in progress, if any.
+	Doing string `json:"doing,omitempty"`
+	// Models lists the releases that the node serves.
+	Models []inference.ModelInUse `json:"models"`
 	// Hours holds the training hours and their time zone. It is empty if the node trains all day.
 	Hours string `json:"hours,omitempty"`
 	// Mended lists the damaged files that the node has repaired in the last 30 days.
 	Mended []Mended `json:"mended,omitempty"`
-	// TooLarge lists the releases that the node cannot serve, or serves in a smaller variant, for
-	// lack of memory, and how much memory they need.
+	// TooLarge lists the releases that do not fit in the node's memory, and how much memory they
+	// need. The node serves a smaller variant of such a release, or does not serve it at all.
 	TooLarge []string `json:"too_large,omitempty"`
 	// Unserved lists the releases that the node was offered but does not serve, with the reasons.
 	// It excludes those in TooLarge.
@@ -80,7 +87,8 @@ type Status struct {
 	// OnlyModels lists the models that Config.Models restricts the node to.
 	OnlyModels []string `json:"only_models,omitempty"`
 	Spent      *Spent   `json:"spent,omitempty"` // privacy budget spent in private jobs
-	// what the external trainer can access, if there is one
+	// Trainer describes what the external trainer can access. It is empty if the node has no
+	// trainer.
 	Trainer string `json:"trainer,omitempty"`
 	// SharedErrors holds the output of recent trainer failures that the node has sent to the
 	// coordinators since it started.
@@ -105,7 +113,7 @@ type Status struct {
 	Serving []inference.Serving `json:"serving,omitempty"`
 	// Waiting is the number of updates that have no receipt or refusal yet.
 	Waiting int       `json:"waiting"`
-	Jobs    []JobPart `json:"jobs"` // totals of Sent, by job
+	Jobs    []JobPart `json:"jobs"` // Jobs summarises the updates in Sent for each job.
 	// Sent lists up to 1,000 updates that the node has sent, oldest first.
 	Sent []Sent `json:"sent"`
 	// Declined lists up to 100 tasks that the node has declined since it started, oldest first.
@@ -123,14 +131,15 @@ type PersonalModel = personalize.Status
 // JobPart summarises a node's contribution to a job.
 type JobPart struct {
 	Job string `json:"job"` // name of the job
-	// Counted is the number of updates with a receipt. A masked update counts only once it has been
-	// included in a sum.
-	Counted int       `json:"counted"`
-	Refused int       `json:"refused"` // updates with a signed refusal
-	Bytes   int64     `json:"bytes"`   // total size of the encrypted updates
-	Last    time.Time `json:"last"`    // when the newest update was sent
-	// Uncounted is the number of masked updates that have a receipt but whose group or attempt
-	// failed.
+	// Counted is the number of updates for which a coordinator has sent a receipt. A masked update
+	// is counted here only once it has also been included in a round's sum.
+	Counted int `json:"counted"`
+	// Refused is the number of updates that a coordinator rejected with a signed refusal.
+	Refused int       `json:"refused"`
+	Bytes   int64     `json:"bytes"` // total size of the encrypted updates
+	Last    time.Time `json:"last"`  // when the newest update was sent
+	// Uncounted is the number of masked updates that a coordinator received but that were not
+	// included in a sum, because their group or attempt failed.
 	Uncounted int `json:"uncounted,omitempty"`
 }
 

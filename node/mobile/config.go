@@ -20,19 +20,20 @@ import (
 // settings is the JSON configuration of an embedded node. Keys that also exist in node.yaml have
 // the same meaning here.
 type settings struct {
-	Name       string      `json:"name"`
-	Dir        string      `json:"dir"`
-	Paused     bool        `json:"paused"` // start in the paused state; see Pause
-	Hours      string      `json:"hours"`
-	Variant    string      `json:"variant"`
-	Models     []string    `json:"models"`
-	ServeWorse bool        `json:"serve_worse"`
-	Memory     string      `json:"memory"`
-	RoundRows  int         `json:"round_rows"`
-	Bandwidth  string      `json:"bandwidth"`
-	KeepDays   uint16      `json:"keep_days"` // 0 means forever
-	Policy     node.Policy `json:"policy"`
-	Level      slog.Level  `json:"level"` // level of the log written to standard error
+	Name       string   `json:"name"`
+	Dir        string   `json:"dir"`
+	Paused     bool     `json:"paused"` // start in the paused state; see Pause
+	Hours      string   `json:"hours"`
+	Variant    string   `json:"variant"`
+	Models     []string `json:"models"`
+	ServeWorse bool     `json:"serve_worse"`
+	Memory     string   `json:"memory"`
+	RoundRows  int      `json:"round_rows"`
+	Bandwidth  string   `json:"bandwidth"`
+	// KeepDays is the number of days for which rows are kept. 0 means forever.
+	KeepDays uint16      `json:"keep_days"`
+	Policy   node.Policy `json:"policy"`
+	Level    slog.Level  `json:"level"` // level of the log written to standard error
 
 	Personalise *bool `json:"personalise"`
 }

@@ -35,7 +35,8 @@ var (
 
 const enrolTimeout = time.Minute
 
-// enrolling prevents concurrent Enrol calls from generating different keys in the same directory.
+// enrolling serialises calls to Enrol. Concurrent calls could otherwise generate different keys in
+// the same directory.
 var enrolling sync.Mutex
 
 // Enrol adds the node to the token's federation. It requires network access, times out after one
@@ -63,8 +64,10 @@ type Node struct {
 	ended   chan struct{} // closed when Run has returned
 	err     error         // result of Run; valid once ended is closed
 
-	mu   sync.RWMutex // guards node; Close takes the write lock, other calls the read lock
-	node *node.Node   // nil unless open
+	// mu guards the node field. Close takes the write lock, and all other methods take the read
+	// lock.
+	mu   sync.RWMutex
+	node *node.Node // nil after Close, or if the Node was not created by Open
 }
 
 // Open starts an enrolled node in the background. It does not need network access. As soon as it
@@ -100,8 +103,8 @@ func Open(config string) (*Node, error) {
 	}
 }
 
-// Close waits for calls in progress, stops the node and unlocks its directory. An update that has
-// no receipt yet is sent after the next Open.
+// Close waits for calls in progress, stops the node and unlocks its directory. If no coordinator
+// has sent a receipt for an update yet, the node sends that update again after the next Open.
 func (n *Node) Close() error {
 	if n == nil {
 		return ErrClosed

@@ -56,7 +56,8 @@ func (n *Node) Status() (string, error) {
 
 // post sends a POST request to an endpoint of a model or table.
 func (n *Node) post(kind, name, verb, body string, header http.Header) (string, error) {
-	if strings.Trim(name, "./") == "" { // such a name is not a valid path segment
+	// A name that is empty or consists only of dots and slashes cannot be used in a URL path.
+	if strings.Trim(name, "./") == "" {
 		return "", fmt.Errorf("invalid %s name %.40q; expected the name of a %[1]s", kind, name)
 	}
 	return n.request(http.MethodPost, "/v2/"+kind+"s/"+url.PathEscape(name)+"/"+verb, body, header)
@@ -91,7 +92,8 @@ func (w *responseRecorder) WriteHeader(code int) { w.code = code }
 func (w *responseRecorder) result() (string, error) {
 	if w.code != http.StatusOK {
 		errReply := node.ErrorReply{Error: http.StatusText(w.code)}
-		_ = json.Unmarshal(w.Bytes(), &errReply) // if the body is not JSON, keep the status text
+		// If the body is not JSON, the error message remains the HTTP status text.
+		_ = json.Unmarshal(w.Bytes(), &errReply)
 		return "", errReply.Err()
 	}
 	if w.header.Get("Content-Type") != "application/json" {
@@ -117,7 +119,8 @@ func requestFor(row string) (string, error) {
 }
 
 // inferDatatype returns an Open Inference Protocol datatype that represents a JSON value without
-// loss. An array (the value of a history column) is sent as a string.
+// loss, and the value to send. A JSON array, which is how a history column's value is written, is
+// sent as a string.
 func inferDatatype(value json.RawMessage) (datatype string, _ any) {
 	text := string(value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {

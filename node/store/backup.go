@@ -62,8 +62,8 @@ func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal
 	return t.backup(ctx, name, w, lock, func(*recovery.Backup) error { return nil })
 }
 
-// BackupSound is like Backup but skips damaged blocks. It first reads all rows, and reports each
-// import that has damaged blocks to the lacks callback.
+// BackupSound is like Backup, but omits damaged blocks of rows from the backup. It first reads all
+// rows to find the damage, and calls lacks once for each import that has damaged blocks.
 func (t *Tables) BackupSound(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
 ) error {
@@ -141,13 +141,16 @@ func (t *Tables) Restore(
 		b.Latest = wanted[0]
 	}
 	if empty && len(t.tables()) > 1 {
-		_ = t.setLatest(b.Latest) // on failure, commands just need an explicit table name
+		// Record which table commands use by default. If this fails, the restore is still complete,
+		// and commands just need an explicit table name.
+		_ = t.setLatest(b.Latest)
 	}
 	return imports, nil
 }
 
-// wantedTables returns the names of the tables to restore. The only argument selects a single
-// table; if it is empty, all tables in the backup are restored.
+// wantedTables returns the names of the tables to restore from a backup. If a table name is given,
+// it returns just that name, or an error if the backup has no such table. If the name is empty, it
+// returns all tables in the backup.
 func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 	switch {
 	case only == "":
@@ -161,7 +164,9 @@ func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 
 // restore restores the named tables from the backup. The caller must hold t.mu.
 func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
-	var empty []*slot // existing empty tables that the restore replaces
+	// empty collects the existing tables that have no rows and that the restored tables will
+	// replace.
+	var empty []*slot
 	for _, name := range wanted {
 		switch s := cmp.Or(t.named(name), t.nameless()); {
 		case s == nil:
@@ -195,15 +200,18 @@ func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) 
 	return r.Commit(s.table)
 }
 
-// restoreIntoNew restores tables into new stores. The new stores then atomically replace the
-// existing tables without rows, which the empty argument lists.
+// restoreIntoNew restores the wanted tables into newly created stores. The empty argument lists
+// existing tables that have no rows. Once all tables are restored, the new stores atomically
+// replace those tables.
 func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.abort()) }()
-	var last *recovery.Restore // the last table restored, which has the newest ledger
+	// last is the restore of the backup's last table. That table has the newest copy of the privacy
+	// ledger, which is passed to the node below.
+	var last *recovery.Restore
 	err = b.Each(wanted, func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)
 		if err != nil {
@@ -225,7 +233,9 @@ func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*s
 	if err != nil {
 		return err
 	}
-	for _, s := range empty { // lock these tables so that no rows can be added
+	// Lock the empty tables that are about to be replaced, so that no rows can be added to them in
+	// the meantime.
+	for _, s := range empty {
 		r, err := recovery.BeginRestore(s.table())
 		if err == nil {
 			defer r.Abort()

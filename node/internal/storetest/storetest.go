@@ -71,9 +71,11 @@ func WantCount(t testing.TB, s *store.Store, part store.Part, want int) {
 	}
 }
 
-// Rows returns the rows of all splits in stored order, converted to schema. A nil schema means the
-// store's own. Feedback tests need all splits, because a prediction's random id determines the
-// split of its row.
+// Rows returns the rows of all splits in stored order, converted to the given schema. If schema is
+// nil, the store's own schema is used.
+//
+// Tests of prediction feedback must read all splits. Feedback is stored as a row, and the random id
+// of the prediction determines which split that row goes to.
 func Rows(s *store.Store, schema *schemas.Schema) (rows []schemas.Row, err error) {
 	sn := s.Snapshot()
 	defer sn.Close()

@@ -55,8 +55,8 @@ func Table(t testing.TB, tables *store.Tables) *store.Store {
 	return table
 }
 
-// CSV returns CSV text with the rows numbered from (inclusive) to to (exclusive). Each row has a
-// unique owner and text.
+// CSV returns CSV text with one row for each number in the half-open range [from, to). Each row has
+// a unique owner and text.
 func CSV(from, to int) string {
 	var b strings.Builder
 	b.WriteString("who,text,y\n")
@@ -71,10 +71,12 @@ func CSV(from, to int) string {
 // encodes.
 type Encoders struct {
 	Schema *schemas.Schema // schema of a job that uses the encoder
-	Set    vectors.Set     // direct access to the encoders, without counting
-	Texts  atomic.Int64    // number of texts encoded so far
-	Gone   atomic.Bool     // set to simulate that the node has removed the encoder
-	Each   func()          // called once for each text; may be nil
+	// Set holds the encoders by digest. Texts that are encoded directly through Set are not counted
+	// in Texts.
+	Set   vectors.Set
+	Texts atomic.Int64 // number of texts encoded so far
+	Gone  atomic.Bool  // A test sets Gone to simulate that the node has removed the encoder.
+	Each  func()       // Each, if not nil, is called once for every text that is encoded.
 }
 
 // NewEncoders returns an Encoders that holds one tiny encoder.

@@ -23,12 +23,14 @@ import (
 // backend runs a job's models on a node, using either choir's built-in code or the node's external
 // trainer.
 type backend interface {
-	// check returns an error if the backend lacks the trainer or the kind of examples that a job
-	// needs. schema may be nil.
+	// check returns an error if the node cannot run a job with this backend. For example, the job
+	// may need an external trainer that the node does not have. The schema is nil for a job that
+	// does not train on table rows.
 	check(w *Trainer, job *Spec, schema *schemas.Schema) error
 	// withDeadline applies the backend's time limit for a task to ctx.
 	withDeadline(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
-	// stage returns the stage that the node reports while it computes.
+	// stage returns the progress stage that the node reports to the coordinators while it computes
+	// an update. The stage shows whether an external trainer is running.
 	stage() choirv1.Stage
 	open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error)
 }
@@ -36,8 +38,8 @@ type backend interface {
 // runner trains and evaluates one model for a task.
 type runner interface {
 	predictor(ctx context.Context) func(x, out []float32) error
-	// evaluateOwn evaluates the model on the runner's own examples. It is used for jobs without a
-	// schema.
+	// evaluateOwn evaluates the model on data that an external trainer reads itself. It is used for
+	// jobs without a schema, which do not read the node's tables.
 	evaluateOwn(ctx context.Context) (model.Evaluation, error)
 	update(ctx context.Context, client *fedavg.Client, work fedavg.Work) (*fedavg.Update, error)
 	// trainMetrics returns the metrics that the runner reported for the last update.
@@ -60,8 +62,8 @@ func (w *Trainer) closeRunner() {
 	}
 }
 
-// builtinBackend is the backend for choir's built-in models. When its model is set, it is also
-// their runner.
+// builtinBackend is the backend for choir's built-in models. The same type also implements runner:
+// the open method returns a builtinBackend whose model field holds the model to run.
 type builtinBackend struct{ model *model.Model }
 
 func (builtinBackend) check(_ *Trainer, job *Spec, schema *schemas.Schema) error {
@@ -105,12 +107,15 @@ func (builtinBackend) evaluateOwn(context.Context) (model.Evaluation, error) {
 func (builtinBackend) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
-	work.Spend = true // the parameters may be overwritten, since each task decodes its own copy
+	// Let training overwrite the global parameters, which saves a model-sized buffer. This is safe
+	// because each task decodes its own copy of the model.
+	work.Spend = true
 	return client.Update(ctx, work)
 }
 
-// externalBackend is the backend for external models. When its session is set, it is also their
-// runner.
+// externalBackend is the backend for models that run in an external trainer program. The same type
+// also implements runner: the open method returns an externalBackend that holds a session with that
+// program.
 type externalBackend struct {
 	w       *Trainer
 	session *outside.Session
@@ -141,7 +146,9 @@ func (externalBackend) open(
 ) (runner, error) {
 	if len(t.Candidates) > 0 && t.Job.Imported &&
 		family.Part(m.Network.Family()).Has(capability.Native) {
-		return builtinBackend{m}, nil // a variant of the external model that choir can run itself
+		// The task evaluates a variant of the external model that choir's built-in code can run, so
+		// the trainer program is not needed.
+		return builtinBackend{m}, nil
 	}
 	if err := s.checkArchitecture(t.Model, m.Network); err != nil {
 		return nil, err
@@ -153,7 +160,8 @@ func (externalBackend) open(
 	}
 	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
-	// Older coordinators cannot decode trainer metrics.
+	// Collect the external trainer's own metrics only if the job uses them and the task's protocol
+	// version supports them. Older coordinators cannot decode these metrics.
 	session.Reports = s.ReportsTrainerMetrics() && protocol.TrainerExchange.In(t.Protocol)
 	return externalBackend{w, session}, nil
 }
@@ -162,7 +170,8 @@ func (r externalBackend) trainMetrics() []trainermetrics.Metric { return r.sessi
 
 func (externalBackend) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
 
-// close closes the session and drops the client, which holds the model's memory.
+// close closes the session with the trainer program. It also drops the slot's fedavg.Client, so
+// that the model's memory can be freed.
 func (r externalBackend) close() {
 	r.session.Close()
 	r.w.ownSlot.client = nil

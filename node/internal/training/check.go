@@ -62,7 +62,9 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 		return s, err
 	}
 	w.wantEncoders(s.spec, s.Schema)
-	return s, cmp.Or(w.checkEncoders(s.spec), fits()) // check memory again, now including the encoders
+	// The job's text encoders have just been requested, and they need memory too. Check again that
+	// the job fits.
+	return s, cmp.Or(w.checkEncoders(s.spec), fits())
 }
 
 // checkData returns an error if the node's data is unsuitable for a job. schema is the job's
@@ -94,13 +96,16 @@ func (w *Trainer) countRows(schema *schemas.Schema, part store.Part) (int, error
 var errNoExamples = refusal.New("the node has no training examples; import training data",
 	reasons.NoExamples)
 
-// unreadable converts an error from reading the node's rows into a refusal.
+// unreadable wraps an error from reading the node's rows in a refusal.Error, so that the node
+// declines the task and reports damaged data as the reason.
 func unreadable(err error) error {
 	return refusal.New(err.Error()+"; run choir node status to see how to fix this",
 		reasons.DataDamaged)
 }
 
-// refusalOf turns an error about the node's rows or memory into a refusal.
+// refusalOf converts an error about missing rows, unreadable rows or insufficient memory into a
+// refusal.Error, which holds the reason for declining the task. Other errors are returned
+// unchanged.
 func refusalOf(err error) error {
 	var short *examples.MemoryError
 	var read *examples.ReadError
@@ -133,7 +138,8 @@ func (w *Trainer) table(schema *schemas.Schema) (*store.Store, error) {
 }
 
 // checkTable returns an error unless the node has a table that matches the job's schema. If the
-// node's only table has a different name, the error describes how its schema differs.
+// node has just one table, that table is compared with the job's schema even if their names differ,
+// so that the error can describe the difference.
 func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -153,7 +159,8 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 	return w.Policy.AllowsSchema(table, schema)
 }
 
-// schemaMismatch returns the refusal for a job whose schema does not match the node's table.
+// schemaMismatch returns the error with which the node declines a job whose schema does not match
+// the node's table. The how argument describes the difference.
 func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) error {
 	text := fmt.Sprintf("job %s uses schema %s, which does not match this node's data: %s",
 		job.Name, want.Name, how)
@@ -165,8 +172,9 @@ func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) er
 }
 
 // CheckFile returns an error if a model file of the given size does not fit in the node's memory.
-// It requires memory for twice the file size. Frozen tensors are copied out of the file, and the
-// job does not state how large they are.
+// It requires memory for twice the file size, because the model's frozen (untrained) tensors are
+// copied out of the file. The job does not state the size of these tensors, so CheckFile allows for
+// a copy of the whole file.
 func (w *Trainer) CheckFile(bytes int64) error {
 	return refusalOf(w.Examples.CheckModel(2*bytes, 0))
 }

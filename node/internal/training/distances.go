@@ -9,13 +9,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// comparer measures how far the predictions of each variant are from those of its full model. It
-// must be given the candidates in order.
+// comparer measures how much the predictions of each variant, such as int8, differ from those of
+// the full model from which the variant was derived. The models must be evaluated in the task's
+// order: a full model first, followed by its variants.
 type comparer struct {
-	layout        gate.Layout
-	full, current *gate.Recorder  // full is nil when the next candidate is a full model
-	distances     []gate.Distance // each variant's distance from the full model so far
-	scalars       []int64
+	layout gate.Layout
+	// full and current hold the recorded predictions of the full model and of the model that is
+	// being evaluated. full is nil if the next model to finish is itself a full model.
+	full, current *gate.Recorder
+	// distances holds, for each variant evaluated so far, how much its predictions differ from the
+	// full model's.
+	distances []gate.Distance
+	scalars   []int64
 }
 
 // wrap returns a predictor that calls p and records its predictions in the comparer. If c is nil,
@@ -28,7 +33,8 @@ func (c *comparer) wrap(m *model.Model, p task.Predictor) task.Predictor {
 	return c.current
 }
 
-// next finishes the current candidate.
+// next is called after a model has been evaluated. The predictions of a full model are kept as the
+// reference, and those of a variant are compared with that reference.
 func (c *comparer) next() {
 	if c.full == nil {
 		c.full = c.current
@@ -42,8 +48,9 @@ func (c *comparer) next() {
 }
 
 // compare is like evaluateModel, but also compares a variant's predictions with those of the full
-// model. If the model is also reviewed (see package review), it is run twice, because a review
-// reads different rows in a different order.
+// model. If reviewed is true, it also collects the model's concept drift statistics (see package
+// review). The model is then run twice, because those statistics read different rows in a different
+// order.
 func (w *Trainer) compare(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, reviewed bool, r *reviewer,
 ) (e model.Evaluation, err error) {

@@ -13,8 +13,8 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// wantEncoders starts downloading the encoders of a job that matches the node's data, and schedules
-// background encoding of the table's texts.
+// wantEncoders starts downloading the text encoders that a job needs, and schedules background
+// encoding of the table's texts. It is called once the job is known to match the node's data.
 func (w *Trainer) wantEncoders(job *Spec, schema *schemas.Schema) {
 	if w.Encoders == nil {
 		return
@@ -25,7 +25,8 @@ func (w *Trainer) wantEncoders(job *Spec, schema *schemas.Schema) {
 		return
 	}
 	if table, err := w.table(schema); err == nil && !embedding.IsWanted(table, schema) {
-		_, _ = embedding.Want(context.Background(), table, schema) // a later task reports any error
+		// The error can be ignored here, because a later task of the job reports it.
+		_, _ = embedding.Want(context.Background(), table, schema)
 	}
 }
 

@@ -9,8 +9,10 @@ import (
 // epochTimes records the duration of the node's last epoch for each job, so that the node trains
 // only as many epochs as fit in the round.
 type epochTimes struct {
-	now   func() time.Time         // if nil, time limits are ignored
-	byJob map[string]time.Duration // duration of one epoch
+	// now is the clock for timing epochs. If it is nil, the node trains all epochs regardless of
+	// the round's deadline.
+	now   func() time.Time
+	byJob map[string]time.Duration // duration of one epoch, keyed by job name
 
 	taskStart  time.Time // when the task arrived
 	trainStart time.Time // when training started
@@ -24,7 +26,8 @@ const maxEpochTimes = 64
 // reserved for the upload and for epochs that take longer than expected.
 const trainingShare = .8
 
-// begin records the arrival time of a task. If now is nil, time limits are ignored.
+// begin records when a task arrived, using the clock now. If now is nil, epochs are not timed and
+// the node trains all epochs regardless of the round's deadline.
 func (p *epochTimes) begin(now func() time.Time) {
 	p.now = now
 	if p.now != nil {
@@ -32,9 +35,9 @@ func (p *epochTimes) begin(now func() time.Time) {
 	}
 }
 
-// plan returns the number of epochs to train; 0 means the number that the job specifies. If there
-// is not enough time for all epochs and the strategy accepts partial work, plan returns as many
-// epochs as fit, but at least one.
+// plan returns the number of epochs to train; 0 means the number that the job specifies. Some
+// strategies accept updates from fewer epochs than specified. With such a strategy, plan returns
+// only as many epochs as fit in the round's remaining time, but at least one.
 func (p *epochTimes) plan(t *choirv1.Task, s *ParsedJob) int {
 	if p.now == nil {
 		return 0

@@ -17,25 +17,30 @@ import (
 // guard enforces a job's privacy protection on a node. Everything that a round computes from the
 // node's rows goes through it.
 type guard interface {
-	// admit returns an error if the node lacks the privacy budget for a job, or if the row count
-	// that the node has reported is too low for the job.
+	// admit returns an error if the node lacks the privacy budget for a private job. It also
+	// returns an error if the noised row count that the node has reported is below the job's
+	// minimum.
 	admit(w *Trainer, job *Spec) error
 	// checkCount returns an error if a job requires more rows than the node has.
 	checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error
-	// checkRows returns an error if the node cannot participate in any round of a job with its
-	// current rows.
+	// checkRows returns an error if the node's current rows rule out every round of a job, rather
+	// than only some kinds of round.
 	checkRows(w *Trainer, of Requirements) error
-	// publicDifference returns the description of a schema mismatch that may be sent to the
-	// coordinators.
+	// publicDifference takes a description of how the node's schema differs from a job's, and
+	// returns the text that may be sent to the coordinators. If the node's rows are protected, that
+	// text contains no details.
 	publicDifference(w *Trainer, difference string) string
 	// statePrefix returns the prefix with which a job's saved strategy state must start.
 	statePrefix(job *Spec) []byte
 	compute(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error)
-	// settle receives the error from training, if any, and returns the error that may be reported.
+	// settle is called after local training, with the training's error or nil. For a private job,
+	// it charges the privacy budget before the outcome is revealed. It returns the error that the
+	// node may report.
 	settle(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error) error
 }
 
-// admit returns an error if the node owner's policy or the job's guard does not allow a job.
+// admit returns an error if the node must not participate in a job, because the node owner's policy
+// forbids the job or the node's privacy budget does not cover it.
 func (w *Trainer) admit(job *Spec) error {
 	if job.malformed != nil {
 		return job.malformed
@@ -74,8 +79,9 @@ func (plainGuard) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) erro
 	return err
 }
 
-// checkRows accepts a node that has only validation rows. Such a node participates in evaluation
-// rounds and declines the other rounds individually.
+// checkRows returns an error if the node has neither training nor validation rows. Validation rows
+// alone are enough: such a node participates in evaluation rounds and declines the job's other
+// rounds one by one.
 func (plainGuard) checkRows(w *Trainer, of Requirements) error {
 	for _, part := range []store.Part{store.Train, store.Validation} {
 		if n, err := w.countRows(of.schema, part); err != nil || n > 0 {
@@ -92,9 +98,9 @@ func (plainGuard) publicDifference(w *Trainer, difference string) string {
 	return difference
 }
 
-// redactedDifference replaces the description of a schema mismatch in messages to the coordinators.
-// The ranges and categories of an inferred schema may come from a single row, so if rows are
-// protected only the node owner may see them.
+// redactedDifference is sent to the coordinators instead of the details of a schema mismatch if the
+// node's rows are protected. A schema that was inferred from the data may contain a range or
+// category taken from a single row, so only the node owner may see the details.
 const redactedDifference = "run choir node status on the node to see the difference"
 
 func (plainGuard) compute(
@@ -124,8 +130,8 @@ func (plainGuard) settle(
 }
 
 // ProtectsRows reports whether the node's rows are protected, either by its policy or because it
-// has participated in a private or masked job. If so, no refusal or report may reveal anything
-// about the rows, for any job or model.
+// has participated in a private or masked job. If they are, the node must reveal nothing about the
+// rows in its reports or in its reasons for declining tasks. This applies to every job and model.
 func (w *Trainer) ProtectsRows() bool {
 	return w.Policy.Protects() || w.Ledger.ProtectsRows() || w.Policy.Masks().On || w.Records.Any()
 }

@@ -9,28 +9,30 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Host provides the compute resources for a Trainer. In a simulation, it lets many trainers share a
-// few slots. The trainer calls Take, Run, Computed and Return, in that order.
+// Host provides a Trainer with a Slot, which is a workspace for training. In a simulation, many
+// trainers take turns to use a few slots. For each task, the Trainer calls Take, Run, Computed and
+// Return, in that order.
 type Host interface {
 	// Take waits for a free slot.
 	Take(ctx context.Context) (*Slot, error)
 	// Run calls compute and waits for it to return.
 	Run(compute func())
-	// Computed receives the result of a task. u is valid only during the call. If Computed returns
-	// a function, the trainer releases its slot, calls that function, and uses the function's
-	// result instead of its own.
+	// Computed is called with the update or error that a task produced. The update is valid only
+	// during the call. Computed can replace the result by returning a non-nil function. The Trainer
+	// then releases its slot, calls that function, and uses the function's result.
 	Computed(t *choirv1.Task, u *fedavg.Update,
 		err error) (substitute func(context.Context) (*fedavg.Update, error))
 	// Return frees the slot.
 	Return()
 }
 
-// Tensors controls how a node trains on its slot's examples in a round. It returns the number of
-// epochs, or 0 for the number that the job specifies. If the second result is not empty, the node
-// declines the task with that text as the reason.
+// Tensors is a callback through which a simulation controls a node's training in a round. It
+// returns the number of epochs to train, or 0 for the number that the job specifies. If absent is
+// not empty, the node declines the task with that text as the reason.
 type Tensors func(job string, round uint64) (epochs int, absent string)
 
-// localHost is the Host for a node that does not share its slot. It trains at low CPU priority.
+// localHost is the Host of a node that is not simulated, and therefore has a training workspace
+// (Slot) to itself. It trains at low CPU priority.
 type localHost struct{ slot *Slot }
 
 func (h localHost) Take(context.Context) (*Slot, error) { return h.slot, nil }
@@ -62,7 +64,8 @@ func (p *Slot) Saturated() int {
 	return p.client.Saturated()
 }
 
-// clientFor returns the slot's client. It makes a new one if the algorithm has changed.
+// clientFor returns the fedavg.Client that runs local training in this slot. It reuses the previous
+// client unless the job's algorithm has changed.
 func (p *Slot) clientFor(s *ParsedJob) (*fedavg.Client, error) {
 	if p.client == nil || p.algorithm != s.key {
 		c, err := fedavg.NewClient(s.Algorithm)

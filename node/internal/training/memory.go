@@ -2,9 +2,9 @@ package training
 
 import "context"
 
-// Claim waits until a task's model fits in memory alongside the node's other work, and reserves
-// that memory until done is called. If the task can never fit, Claim returns at once, and Check
-// rejects the task.
+// Claim waits until there is enough free memory for a task's model, and reserves that memory until
+// done is called. If the model is too large ever to fit, Claim returns at once without reserving
+// anything, and the later call to Check rejects the task.
 func (w *Trainer) Claim(ctx context.Context, t Task) (done func(), _ error) {
 	if !w.Examples.Budget().Explicit || t.Job == nil || t.Grouped {
 		return func() {}, nil

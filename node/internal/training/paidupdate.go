@@ -19,17 +19,22 @@ func paidFile(job string) string { return "paid-" + jobFile(job) }
 func paidFor(t *choirv1.Task) string {
 	tasks := fmt.Sprintf("%s %d %x %x", budget.AccountKey(t.Job), t.Key.Round, t.Model,
 		t.StrategyState)
-	if len(t.Steps) > 0 { // an update is valid only for its own quantisation grid
+	// Include the quantisation step sizes in the key, because an update is valid only for the grid
+	// to which it was rounded.
+	if len(t.Steps) > 0 {
 		tasks += fmt.Sprint(t.Steps)
 	}
-	if t.Day != 0 { // never reuse an update that includes rows that have left the window
+	// Include the last day of the job's window in the key. An update from an earlier day may
+	// contain rows that have since left the window, so it must not be reused.
+	if t.Day != 0 {
 		tasks += fmt.Sprint(" day ", t.Day)
 	}
 	return tasks
 }
 
-// savePaidUpdate caches a noised update. The rest argument is normally the strategy's state. After
-// a failed training, the update is empty and the rest argument is the error text.
+// savePaidUpdate caches a noised update for which privacy budget has been spent, so that another
+// attempt at the round can reuse it. The rest argument is normally the strategy's state. After a
+// failed training, the update is empty and the rest argument is the error text.
 //
 // Nothing is cached if each node adds only a share of the noise. Such an update may be used in only
 // one sum, because across two sums the other nodes' noise would average out.

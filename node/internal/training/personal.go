@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// personalFile returns the name of the file that holds the node's personal tensors for a job, and
-// any other state of its trainer.
+// personalFile returns the name of the file that holds a job's personal state. This state consists
+// of the model tensors that stay on this node (personal tensors) and any other state of the
+// external trainer.
 func personalFile(job string) string { return "personal-" + jobFile(job) }
 
 // previousPersonalFile returns the name of the file that holds a job's previous personal state. The
@@ -16,9 +17,9 @@ func personalFile(job string) string { return "personal-" + jobFile(job) }
 // personalFile had before that round.
 func previousPersonalFile(job string) string { return "personal-previous-" + jobFile(job) }
 
-// loadPersonal returns the personal state from which a round starts, or the latest state if round
-// is 0. A round that is repeated after a crash or a failed attempt starts from the same state as
-// before.
+// loadPersonal returns the personal state (see personalFile) from which the given round starts. If
+// round is 0, it returns the latest state. A round may be repeated after a crash or a failed
+// attempt, and it then starts from the same state as the first time.
 func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
 	if round > 0 {
 		previous, err := c.read(previousPersonalFile(job))
@@ -32,7 +33,8 @@ func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
 	return c.read(personalFile(job))
 }
 
-// savePersonal stores the states before and after a round's training.
+// savePersonal stores a job's personal state (see personalFile) from both before and after a
+// round's training. The earlier state is needed if the round is repeated.
 func (c *StrategyState) savePersonal(job string, round uint64, before, after []byte) error {
 	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
 	if err := c.write(previousPersonalFile(job), previous); err != nil {

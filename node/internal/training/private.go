@@ -24,8 +24,8 @@ import (
 // privateGuard is the guard of a differentially private job. It reads rows only through
 // examples.Private, and anything derived from them leaves the node only through package protect.
 //
-// When the node declines a task, the only information about its rows that it may use is the noised
-// row count. The admit method checks that count, so checkCount does nothing.
+// The decision to decline a task must not depend on the rows, except through the noised row count.
+// The admit method checks that count, so checkCount, which would use the exact count, does nothing.
 type privateGuard struct{}
 
 func (privateGuard) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
@@ -36,8 +36,9 @@ func (privateGuard) checkRows(w *Trainer, of Requirements) error {
 
 func (privateGuard) publicDifference(*Trainer, string) string { return redactedDifference }
 
-// statePrefix marks the saved state as belonging to this private job. An earlier job with the same
-// name may have left state that has no noise, and that state must not be reused.
+// statePrefix returns a prefix that identifies saved strategy state as belonging to this private
+// job. An earlier job with the same name may have left state that was computed without noise. The
+// prefix prevents that state from being reused.
 func (privateGuard) statePrefix(job *Spec) []byte {
 	return []byte(privatePrefix + budget.AccountKey(job.JobSpec))
 }
@@ -62,13 +63,16 @@ func (w *Trainer) today() dp.Day {
 	return dp.DayOf(w.Now())
 }
 
-// maxWindowLagDays is how many days a task's window may end before today. A round lasts at most a
-// week.
+// maxWindowLagDays applies to private jobs that read only the rows of recent days (a window). The
+// last day of a task's window may be at most this many days before today. The limit allows for the
+// longest possible round, which is a week.
 const maxWindowLagDays = 8
 
-// checkDay rejects a window that ends too far from the node's current day. The privacy guarantee
-// does not depend on this check, since budget is charged to exactly the days that are read. The
-// check prevents a coordinator from spending the budget of future rows.
+// checkDay applies to private jobs that read only the rows of recent days (a window). It rejects a
+// task whose window ends too long before or after the node's current day. This prevents a
+// coordinator from spending the privacy budget of rows that have yet to arrive. The privacy
+// guarantee does not depend on this check, since budget is charged to exactly the days that are
+// read.
 func (w *Trainer) checkDay(t *choirv1.Task, p fedavg.Privacy) error {
 	today := int64(w.today())
 	if p.Window == 0 || t.Day >= max(today-maxWindowLagDays, int64(p.Window)) && t.Day <= today+1 {
@@ -82,14 +86,17 @@ func (w *Trainer) checkDay(t *choirv1.Task, p fedavg.Privacy) error {
 // epsilon limit or the job's.
 func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
 	if job.malformed != nil {
-		return nil // admit rejects malformed jobs
+		return nil // The job's settings could not be parsed. Trainer.admit reports that error.
 	}
 	return w.Ledger.CheckRound(w.budgetJob(job, job.privacy), day)
 }
 
-// checkImports returns an error if the node's imports are unsuitable for a private job. It need not
-// check the user column, because the job's schema declares it as a required owner column. Rows that
-// were imported before the table had that column are therefore skipped.
+// checkImports returns an error if the node's rows were imported in a way that is unsuitable for a
+// private job.
+//
+// It does not check that each row names its owner. If the job needs an owner column, the job's
+// schema marks that column as required, so rows that were imported before the table had the column
+// are skipped.
 func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -101,7 +108,8 @@ func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	return unusable(table.CheckStableSplit())
 }
 
-// unusable converts a store error into a refusal.
+// unusable takes an error that makes the node's table unusable for a private job, and converts it
+// into the reason for declining the task. It returns nil if err is nil.
 func unusable(err error) error {
 	switch {
 	case err == nil:
@@ -128,8 +136,8 @@ func (w *Trainer) privateRows(t *choirv1.Task, s *ParsedJob) (*examples.Private,
 	return rows, unusable(err)
 }
 
-// enter returns the node's noised count and statistics for a job. The first call draws the noise
-// and charges the privacy budget.
+// enter returns the noised row count and noised column statistics with which the node participates
+// in a private job. The first call for a job draws the noise and charges the privacy budget.
 func (w *Trainer) enter(
 	t *choirv1.Task, s *ParsedJob, rows *examples.Private,
 ) (protect.NoisedStats, error) {
@@ -141,7 +149,9 @@ func (w *Trainer) enter(
 	}
 	e, fresh, err := w.Ledger.Enter(w.budgetJob(s.spec, s.Privacy), dp.Day(t.Day), draw)
 	if fresh {
-		err = w.admit(s.spec) // check again, now with the noised count
+		// The noised row count has only just been drawn, so the earlier admission check could not
+		// use it. Repeat that check.
+		err = w.admit(s.spec)
 	}
 	return e, err
 }
@@ -179,8 +189,9 @@ func (privateGuard) compute(
 		fedavg.EncodeState(w.slot.client.Memory()))
 }
 
-// beginPrivate sets up the work argument for DP-SGD. In a job with a window, each round draws its
-// own noised count, which is included in the round's privacy cost.
+// beginPrivate fills in work with the model and examples for differentially private training
+// (DP-SGD). If the job reads only the rows of recent days (a window), each round draws a new noised
+// row count. The cost of that count is part of the round's privacy cost.
 func (w *Trainer) beginPrivate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, e protect.NoisedStats, rows *examples.Private,
 	work *fedavg.Work,
@@ -207,9 +218,10 @@ func (w *Trainer) beginPrivate(
 	return w.openRunner(t, s, m)
 }
 
-// settle charges the privacy budget for a training before its outcome is stored or reported, and
-// returns that outcome. A failure costs as much as an update, because it reveals information about
-// the noised gradients. A cancelled training reveals nothing and is not charged.
+// settle charges the privacy budget for one round of local training, and returns the training's
+// error, if any. The budget is charged before the result is stored or reported. A failed training
+// costs as much as a successful one, because the failure reveals information about the noised
+// gradients. A cancelled training reveals nothing and is not charged.
 func (privateGuard) settle(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error,
 ) error {

@@ -15,12 +15,14 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// Programs holds the processes of a node's external trainer. Predictions use a separate process, so
-// that they do not wait for a round. Both are nil if the node has no trainer.
+// Programs holds the two processes of a node's external trainer: one for rounds and one for
+// predictions. They are separate so that predictions do not wait for a round. Both are nil if the
+// node has no trainer.
 type Programs struct {
 	rounds, predictions *outside.Program
 	models              map[string]Programs // per-model trainers, by model name
-	ownData             bool                // whether trainers may read their own data
+	// ownData is true if trainers may read data of their own instead of the node's tables.
+	ownData bool
 }
 
 // OpenPrograms validates a trainer configuration and returns its programs without starting them.
@@ -42,8 +44,8 @@ func OpenPrograms(cfg outside.Config, dir string) (Programs, error) {
 // rather than the node's tables.
 func (p Programs) MayReadOwnData() bool { return p.ownData }
 
-// of returns the programs for a model: its own trainer if it has one, and otherwise the default
-// trainer.
+// of returns the trainer processes to use for the named model. If no trainer is configured
+// specifically for that model, it returns the default trainer.
 func (p Programs) of(model string) Programs {
 	if own, ok := p.models[model]; ok {
 		return own
@@ -121,8 +123,8 @@ func (p Programs) describeUser() string {
 var ErrNoTrainer = refusal.New(
 	"the model is external, but the node's configuration has no trainer", reasons.NoTrainer)
 
-// session opens a session for an external model in a trainer program, and attaches the node's
-// personal tensors.
+// session opens a session for an external model in the trainer program p. It also loads the model's
+// personal tensors, which stay on this node, into the session.
 func (w *Trainer) session(
 	p *outside.Program, m *model.Model, round uint64,
 ) (*outside.Session, error) {

@@ -20,12 +20,17 @@ import (
 // Consent holds the node owner's settings for queries. With the zero value, the node declines all
 // queries.
 type Consent struct {
-	Exact     bool // the configuration sets queries: exact
-	NoReports bool // the configuration sets report: false
+	// Exact is true if the node's configuration has "queries: exact", which allows the node to
+	// respond to queries.
+	Exact bool
+	// NoReports is true if the node's configuration has "report: false". The node then declines
+	// queries.
+	NoReports bool
 }
 
-// AllowMetrics records whether the officers allow metrics about rows to leave nodes, as reported by
-// the last poll. It is safe for concurrent use.
+// AllowMetrics records whether the privacy officers allow nodes to send metrics that are computed
+// from their rows. Each poll reply carries this permission. AllowMetrics is safe for concurrent
+// use.
 func (w *Trainer) AllowMetrics(allowed bool) { w.metricsAllowed.Store(allowed) }
 
 // AdmitQuery returns an error if job is a query to which this node must not respond. It returns nil
@@ -60,8 +65,9 @@ func (w *Trainer) checkQuery(t Task, s *ParsedJob) error {
 	return refusalOf(w.Examples.CheckModel(s.Query.Memory(), w.Sessions.HeldBytes(t.Job.Name)))
 }
 
-// runQuery aggregates all rows of a query's table that are not hidden. If rows are erased or expire
-// while it runs, it starts again without them.
+// runQuery computes a query's aggregates over the rows of its table. It skips hidden rows, such as
+// expired rows that have not been destroyed yet. If rows are erased or expire while it runs, it
+// starts again without them.
 func (w *Trainer) runQuery(ctx context.Context, s *ParsedJob) (u *fedavg.Update, err error) {
 	table, err := w.table(s.Schema)
 	if err != nil {
@@ -75,7 +81,8 @@ func (w *Trainer) runQuery(ctx context.Context, s *ParsedJob) (u *fedavg.Update,
 	return u, err
 }
 
-// unanswerable returns the refusal for a query that does not match a table's schema.
+// unanswerable returns the error with which the node declines a query that does not match the
+// table's schema, for example because it names an unknown column.
 func unanswerable(table *schemas.Schema, err error) *refusal.Error {
 	if e, ok := errors.AsType[*query.UnknownError](err); ok {
 		return refusal.New(e.Error(), reasons.NoColumn, table.Name, fmt.Sprintf("%.60q", e.Word))
@@ -121,7 +128,7 @@ func (s *Spec) Question() string {
 	}
 	j, err := jobspec.Parse(s.JobSpec, nil)
 	if err != nil {
-		return "malformed" // the node declines such a query
+		return "malformed" // The query cannot be parsed, so the node will decline it.
 	}
 	return "table " + j.Schema.Name + ": " + j.Query.String()
 }

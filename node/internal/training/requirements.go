@@ -17,7 +17,9 @@ type Requirements struct {
 	job    *Spec
 	schema *schemas.Schema // the job's schema; nil if the job trains on raw tensors
 	memory int64           // bytes needed for the job's model
-	terms  []byte          // the job terms from the task
+	// terms is the task's Terms field. A later task with a different value shows that the job has
+	// been updated.
+	terms []byte
 }
 
 // checkExamples returns an error if the node cannot participate in a job with its current data.
@@ -42,8 +44,9 @@ func memoryFor(t *choirv1.Task, s *ParsedJob) int64 {
 	return footprint.Node(s.Algorithm, max(t.Key.GetRound(), 1))
 }
 
-// HeldBytes returns the memory that a secure aggregation session holds for a task's update and its
-// payload, or 0 for an unmasked job. The payload is created only after training.
+// HeldBytes estimates the memory that a task's update occupies while it waits for secure
+// aggregation, or returns 0 for an unmasked job. The estimate includes the masked payload, which is
+// created only after training.
 func HeldBytes(s *ParsedJob, t *choirv1.Task) (bytes int64) {
 	if s.Masks().On {
 		shape := s.ForTask(t).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))

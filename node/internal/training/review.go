@@ -20,17 +20,20 @@ import (
 // evaluated one at a time. A review holds additional statistics that are used to detect concept
 // drift; see package review.
 type reviewer struct {
-	own  review.NodeReview
-	unit *schemas.Statistics // statistics of the first candidate, which set the unit of all losses
-	// evalLosses holds each model's per-row losses in the evaluation window, if they will be
-	// compared with those of the served model.
+	own review.NodeReview
+	// unit holds the column statistics of the first model that is evaluated. The losses of all
+	// models are expressed in the unit that these statistics define.
+	unit *schemas.Statistics
+	// evalLosses holds each model's loss on each validation row in the task's evaluation window.
+	// The losses are kept only if the task compares the models with the one that is currently
+	// served.
 	evalLosses [][]float32
 
 	comparer comparer
 }
 
-// checkReviewed rejects a task whose review parameters are invalid. A correctly working leader
-// never sends such a task.
+// checkReviewed validates the task's list of models for which concept drift statistics are
+// requested (t.Reviewed). A correctly working leader never sends an invalid list.
 func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	n := len(t.Reviewed)
 	switch {
@@ -49,8 +52,9 @@ func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	return nil
 }
 
-// review is like evaluateModel, but also adds the model to the node's review. It runs the model
-// once on each validation row, and returns the evaluation on the rows in the evaluation window.
+// review is like evaluateModel, but also adds the model's concept drift statistics to r (see
+// package review). It runs the model once on every validation row. The returned evaluation covers
+// only the rows in the task's evaluation window.
 func (w *Trainer) review(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, r *reviewer,
 ) (e model.Evaluation, err error) {
@@ -87,14 +91,17 @@ func (w *Trainer) review(
 		r.evalLosses = append(r.evalLosses, kept)
 		return e, nil
 	}
-	for _, losses := range r.evalLosses { // all models get the same rows in the same order
+	// The current model is the served one. Compare each earlier model with it row by row, which is
+	// valid because all models were given the same rows in the same order.
+	for _, losses := range r.evalLosses {
 		r.own.Gains = append(r.own.Gains, eval.Compare(kept, losses))
 	}
 	r.own.MinEffect = loss.MinEffect()
 	return e, nil
 }
 
-// finishReview adds the row counts to the review and returns the update's scalars.
+// finishReview completes the node's concept drift statistics by adding counts of rows and of values
+// that do not fit the job. It returns the statistics as the integers to send in the update.
 func (w *Trainer) finishReview(ctx context.Context, s *ParsedJob, r *reviewer) ([]int64, error) {
 	ages, err := w.rows.Ages()
 	if err != nil {

@@ -39,22 +39,23 @@ func (w *Trainer) Runnable(
 		defer runtime.KeepAlive(&external)
 		ctx, cancel := context.WithTimeout(context.Background(), predictionTimeout)
 		defer cancel()
-		// the trainer's output may contain rows, so it is only logged
+		// A trainer's error may quote input rows. Log the error on the node, and give the caller
+		// only a generic message.
 		if err := s.Predict(ctx, x, out); err != nil {
 			log.Warn("prediction failed", "model", name, "error", err)
 			return errors.New("the trainer failed; see the node's log for details")
 		}
 		return nil
 	}
-	// Close the session only on garbage collection, since requests may still be using a replaced
-	// release.
+	// Close the trainer session only when the model is garbage collected. It cannot be closed when
+	// a newer release replaces the model, because requests may still be using the model then.
 	runtime.AddCleanup(&external, (*outside.Session).Close, s)
 	return &served, nil
 }
 
-// ProbeNew returns a probe that requires one successful prediction before a new release is served.
-// If the probe times out while the trainer is still starting, the trainer is left running and the
-// release is retried later.
+// ProbeNew returns a function that tests a new release by requesting one prediction from the
+// external trainer. The release is served only if the test succeeds. If the test times out while
+// the trainer is still starting, the trainer is left running and the release is retried later.
 func ProbeNew(ctx context.Context) func(*outside.Session) error {
 	return func(s *outside.Session) error {
 		ctx, cancel := context.WithTimeout(ctx, predictionTimeout)
@@ -63,14 +64,14 @@ func ProbeNew(ctx context.Context) func(*outside.Session) error {
 	}
 }
 
-// savedProbeTimeout is the maximum time by which probing a saved release may delay the node's
-// startup.
+// savedProbeTimeout limits how long the node waits at startup for the external trainer to make a
+// test prediction with a release that was saved on disk.
 const savedProbeTimeout = 10 * time.Second
 
-// ProbeSaved returns an error if the trainer fails on a saved release. It returns nil if the
-// trainer is slow or has not started, since that does not show that the release is bad. Discarding
-// the release would also leave the node without a model for as long as the coordinators are
-// unreachable.
+// ProbeSaved tests a release that was saved on disk, by requesting a prediction from the external
+// trainer. It returns an error if the trainer fails. It returns nil if the trainer is slow or has
+// not started, since that does not show that the release is bad. Discarding the release would also
+// leave the node without a model for as long as the coordinators are unreachable.
 func ProbeSaved(s *outside.Session) error {
 	ctx, cancel := context.WithTimeout(context.Background(), savedProbeTimeout)
 	defer cancel()

@@ -23,8 +23,8 @@ func NewTask(t *choirv1.Task) Task {
 	return Task{t, s}
 }
 
-// With returns a Task that wraps the given message and reuses the parsed job of t. The message must
-// be a copy of t that differs only in the job's schema.
+// With returns a copy of t that wraps the message whole instead of the original one, without
+// parsing the job again. The two messages may differ only in the job's schema.
 func (t Task) With(whole *choirv1.Task) Task {
 	spec := *t.Spec
 	spec.JobSpec = whole.Job
@@ -45,7 +45,9 @@ type Spec struct {
 	*choirv1.JobSpec
 	Declared jobspec.Declared
 
-	began     uint64         // the task's Began field
+	// began is the round number from which the current run of a recurring job counts its training
+	// rounds. 0 means from the job's first round.
+	began     uint64
 	privacy   fedavg.Privacy // the job's full privacy settings
 	malformed error          // error from parsing the job's settings
 	guard     guard
@@ -76,5 +78,6 @@ func (s *Spec) IsPrivate() bool { return s.Declared.Privacy.Protects() }
 // Clip returns the norm to which the job clips updates, or 0 if it does not clip them.
 func (s *Spec) Clip() float64 { return s.privacy.Clip }
 
-// Stage returns the stage that the node reports while it computes.
+// Stage returns the progress stage that the node reports to the coordinators while it computes an
+// update for this job. The stage shows whether an external trainer is running.
 func (s *Spec) Stage() choirv1.Stage { return s.backend.stage() }

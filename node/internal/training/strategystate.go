@@ -19,9 +19,11 @@ import (
 )
 
 // StrategyState stores the state that strategies keep on the node between rounds, such as
-// SCAFFOLD's control variate c_i. Each job has one encrypted file. The new state from an update is
-// first saved as unsettled state, in a separate file named after the attempt. It replaces the old
-// state only if the attempt closes with the update counted.
+// SCAFFOLD's control variate c_i. Each job has one encrypted file.
+//
+// When the node computes an update, it does not yet know whether the round will include that
+// update. The new state is therefore saved in a separate file, named after the attempt, and is
+// called unsettled. It replaces the old state only if the attempt succeeds and includes the update.
 type StrategyState struct {
 	dir string
 	box *seal.Box
@@ -31,7 +33,8 @@ type StrategyState struct {
 
 	mu      sync.Mutex // held while state is written or dropped; guards the fields below
 	erasing bool       // true from DropAll until its resume function is called
-	stale   bool       // the current task may have read rows that have since been erased
+	// stale is true if the current task may have read rows that have since been erased.
+	stale bool
 }
 
 // OpenStrategyState opens the strategy state in a directory. Only one process may have it open.
@@ -45,7 +48,8 @@ func OpenStrategyState(dir string, box *seal.Box) (*StrategyState, error) {
 		return nil, fmt.Errorf("open strategy state: %w", err)
 	}
 	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ".") { // an incomplete file left by a crash
+		// A name that starts with a dot belongs to an incomplete file that a crash left behind.
+		if strings.HasPrefix(e.Name(), ".") {
 			if err := os.Remove(filepath.Join(dir, e.Name())); err != nil {
 				return nil, fmt.Errorf("open strategy state: %w", err)
 			}
@@ -58,8 +62,8 @@ func OpenStrategyState(dir string, box *seal.Box) (*StrategyState, error) {
 	return c, nil
 }
 
-// attemptOfFile parses the attempt from the name of an unsettled state file. It returns nil for
-// other files.
+// attemptOfFile is the inverse of attemptFile: it parses a file name into a job, round and attempt.
+// It returns nil if the name has another format.
 func attemptOfFile(name string) *choirv1.RoundKey {
 	job, attempt, _ := strings.Cut(name, ".")
 	key := &choirv1.RoundKey{}
@@ -83,9 +87,10 @@ func attemptFile(k *choirv1.RoundKey) string {
 // privatePrefix is the prefix of a private job's saved state.
 const privatePrefix = "private "
 
-// runPrefix marks the saved state of one run of a recurring job. It follows the prefix from
-// guard.statePrefix. Coordinators reset their part of the strategy state for each planned run, so
-// the node's state from another run would not match.
+// runPrefix starts the label that ties saved strategy state to one run of a recurring job. In the
+// file, the label comes after the prefix from guard.statePrefix. The node must not reuse state from
+// another run, because the coordinators reset their part of the strategy state for each planned
+// run.
 const runPrefix = "run "
 
 // statePrefixOf returns the prefix of a job's saved state.
@@ -111,7 +116,8 @@ func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
 	return vectors, nil
 }
 
-// savePending saves new state from an attempt's update until the attempt is settled.
+// savePending saves the strategy state that results from an attempt's update. The state stays in a
+// separate file until the attempt's outcome is known; see Commit and Discard.
 func (c *StrategyState) savePending(k *choirv1.RoundKey, job *Spec, vectors [][]float32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,8 +134,8 @@ func (c *StrategyState) savePending(k *choirv1.RoundKey, job *Spec, vectors [][]
 
 func isNoised(state []byte) bool { return bytes.HasPrefix(state, []byte(privatePrefix)) }
 
-// BeginTask must be called before a task reads rows, so that state derived from erased rows is not
-// saved.
+// BeginTask must be called before a task reads rows. It records whether an erasure is in progress,
+// so that savePending can avoid saving state that was derived from erased rows.
 func (c *StrategyState) BeginTask() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,9 +145,9 @@ func (c *StrategyState) BeginTask() {
 // DropAll destroys the strategy state of all jobs before rows are erased. Strategies then start
 // from zero. Tasks that start before resume is called save no state.
 //
-// The state and cached updates of private jobs are kept: they are noised, and dropping them would
-// reveal whether a customer had rows. Personal tensors are also kept, because they are part of a
-// model.
+// The state and cached updates of private jobs are kept. They are noised, and dropping them would
+// reveal whether the erased customer had rows. Personal tensors (see personalFile) are also kept,
+// because they are part of a model.
 func (c *StrategyState) DropAll() (resume func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -153,7 +159,8 @@ func (c *StrategyState) DropAll() (resume func(), err error) {
 	for _, e := range entries {
 		if name := e.Name(); !strings.HasPrefix(name, personalFile("")) &&
 			!strings.HasPrefix(name, paidFile("")) && name[0] != '.' {
-			if state, _ := c.read(name); !isNoised(state) { // unreadable files are destroyed too
+			// Keep only the state of private jobs. A file that cannot be read is destroyed too.
+			if state, _ := c.read(name); !isNoised(state) {
 				err = errors.Join(err, shred.File(filepath.Join(c.dir, name)))
 			}
 		}
@@ -165,7 +172,8 @@ func (c *StrategyState) DropAll() (resume func(), err error) {
 	}, err
 }
 
-// UnsettledKeys returns the attempts with unsettled state, sorted by job.
+// UnsettledKeys returns the attempts whose new strategy state has been neither committed nor
+// discarded, sorted by job.
 func (c *StrategyState) UnsettledKeys() (keys []*choirv1.RoundKey) {
 	for _, k := range c.unsettled {
 		keys = append(keys, k)
@@ -174,7 +182,8 @@ func (c *StrategyState) UnsettledKeys() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
-// Commit replaces a job's state with its unsettled state.
+// Commit makes the strategy state from a job's latest attempt permanent, replacing the previous
+// state. Call it once the round is known to include the node's update.
 func (c *StrategyState) Commit(job string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,7 +197,8 @@ func (c *StrategyState) Commit(job string) error {
 	return c.Discard(job)
 }
 
-// Discard removes a job's unsettled state.
+// Discard removes the uncommitted strategy state from a job's latest attempt. The previous state
+// stays in use.
 func (c *StrategyState) Discard(job string) error {
 	k := c.unsettled[job]
 	if k == nil {
@@ -209,9 +219,9 @@ func (c *StrategyState) write(name string, body []byte) error {
 	return c.file(name).Write(body)
 }
 
-// read returns the contents of a file, or nil if it does not exist. A damaged file is removed. The
-// strategy then starts from zero, and a lost noised update is recomputed and charged to the privacy
-// budget again.
+// read returns the contents of a state file, or nil if the file does not exist. A damaged file is
+// removed and treated as missing. If it held strategy state, the strategy starts from zero. If it
+// held a cached noised update, the node computes that update again and spends privacy budget again.
 func (c *StrategyState) read(name string) ([]byte, error) {
 	body, _, err := c.file(name).Read()
 	if errors.Is(err, seal.ErrSealed) && shred.File(c.file(name).Path) == nil {
@@ -230,10 +240,12 @@ func (c *StrategyState) file(name string) sealedfile.File {
 	return sealedfile.File{Path: filepath.Join(c.dir, name), Box: c.box, Label: "carry|" + name}
 }
 
-// Unsettled returns the attempt that produced a job's unsettled state, or nil if there is none.
+// Unsettled returns the job's attempt whose new strategy state has been neither committed nor
+// discarded, or nil if there is none.
 func (c *StrategyState) Unsettled(job string) *choirv1.RoundKey { return c.unsettled[job] }
 
-// DiscardAttempt removes the unsettled state of a rejected update.
+// DiscardAttempt is called when a coordinator rejects the update with header h. It removes the
+// uncommitted strategy state that was saved with that update.
 func (c *StrategyState) DiscardAttempt(h fedavg.Header) error {
 	if k := c.unsettled[h.Job]; k.GetRound() != h.Round || k.GetAttempt() != h.Attempt {
 		return nil

@@ -21,19 +21,21 @@ import (
 // maxEncodeWait limits how long encoding a large backlog of texts may block the node's other jobs.
 const maxEncodeWait = time.Minute
 
-// encodeTexts encodes the texts that the background worker has not encoded yet, so that no round
-// runs on only some of the rows. It declines the task if that would take longer than maxEncodeWait
-// or half of the round's remaining time. If the rows are protected there is no time limit, because
-// declining would reveal information about them.
+// encodeTexts runs the text encoder on the rows that background encoding has not reached yet, so
+// that a round never trains on only some of the rows. The node declines the task if this would take
+// longer than maxEncodeWait or half of the round's remaining time. If the rows are protected there
+// is no time limit, because declining would reveal information about them.
 func (w *Trainer) encodeTexts(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, table *store.Store,
 ) error {
 	if w.Examples.Backlog == nil || !vectors.NeedsEncoder(s.Schema) {
 		return nil
 	}
-	// A statistics round needs the vectors only if the job is private.
+	// The statistics round of a non-private job does not use the encoded texts. Schedule the
+	// encoding in the background instead of waiting for it.
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS && !s.spec.IsPrivate() {
-		_, _ = embedding.Want(ctx, table, s.Schema) // the next task reports any error
+		// The error can be ignored here, because the job's next task reports it.
+		_, _ = embedding.Want(ctx, table, s.Schema)
 		return nil
 	}
 	timeout, hidden := maxEncodeWait, w.hidesBacklog(s.spec)
@@ -45,7 +47,10 @@ func (w *Trainer) encodeTexts(
 	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, timeout); {
 	case errors.Is(err, embedding.ErrBacklogTooLong):
 		return backlogError(s.spec, embedding.Remaining(table, s.Schema))
-	case errors.Is(err, embedding.ErrNotSaved) && hidden: // readers encode missing vectors on demand
+	// The encoded texts could not be saved, but the rows are protected, so the node must not
+	// decline. The round can continue, because texts without a saved vector are encoded as they are
+	// read.
+	case errors.Is(err, embedding.ErrNotSaved) && hidden:
 		return nil
 	default:
 		return err
@@ -77,9 +82,10 @@ func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
 	return nil
 }
 
-// minOwners is the minimum number of row owners whose text vectors an update without noise must
-// combine. A row without an owner counts as one owner. A sum over fewer would be close to the
-// vector of a single text, which reveals that text.
+// minOwners applies to jobs that use a text encoder without differential privacy. An update of such
+// a job must combine the text vectors of at least this many row owners. A sum over fewer would be
+// close to the vector of a single text, which reveals that text. Each row without an owner counts
+// as a separate owner.
 const minOwners = 10
 
 func tooFewOwners(job *Spec, n int) error {
@@ -89,8 +95,9 @@ func tooFewOwners(job *Spec, n int) error {
 		job.Name, minOwners, n), reasons.TooFewOwners, minOwners)
 }
 
-// withHashedRowsHint adds a suggested fix to a refusal for too few rows, if the job's encoder skips
-// rows that have only hashes. If the rows are protected, the hint is shown only to the node owner.
+// withHashedRowsHint adds a hint to an error about too few rows. A job with a text encoder skips
+// rows that store only hashes of their text, so the hint is added if the table has such rows. If
+// the rows are protected, the hint is shown only to the node owner.
 func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew error) error {
 	why, refused := errors.AsType[*refusal.Error](tooFew)
 	if !refused || !vectors.NeedsEncoder(schema) {
@@ -112,9 +119,9 @@ func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew e
 	return &public
 }
 
-// checkOwners rejects a round of a non-private job with an encoder unless its rows belong to at
-// least minOwners row owners. The training window is already widened to contain minOwners rows, but
-// several rows may have the same owner.
+// checkOwners applies to non-private jobs that use a text encoder. It returns an error unless the
+// round's training rows belong to at least minOwners different row owners. The round already reads
+// at least minOwners rows, but that is not enough, because several rows may have the same owner.
 func (w *Trainer) checkOwners(s *ParsedJob) error {
 	if !vectors.NeedsEncoder(s.Schema) {
 		return nil
@@ -126,8 +133,8 @@ func (w *Trainer) checkOwners(s *ParsedJob) error {
 	return err
 }
 
-// minTrainRows returns the minimum number of training rows in a round's window, provided that the
-// table has enough.
+// minTrainRows returns the minimum number of training rows that a round reads. If the task selects
+// fewer recent rows, the selection is widened to this number, as far as the table allows.
 func minTrainRows(t *choirv1.Task, s *ParsedJob) int {
 	minRows := int(min(t.Job.MinimumExamples, fedavg.MaxWeight))
 	if vectors.NeedsEncoder(s.Schema) {

@@ -33,10 +33,12 @@ func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update,
 	return &fedavg.Update{Scalars: sums, Weight: rows}, nil
 }
 
-// train runs local training. The begin callback stores the model and the examples in a fedavg.Work,
-// and returns the model's evaluation before training. The returned update contains the delta on the
-// job's quantisation grid, and any other values that the strategy sends. The outcome passes through
-// guard.settle before anything is saved or reported.
+// train runs local training and returns the update. The update contains the change in the
+// parameters, rounded to the job's quantisation grid, and any other values that the strategy sends.
+//
+// The begin callback stores the model and the examples in a fedavg.Work, and returns the model's
+// evaluation before training. Before anything is saved or reported, train calls guard.settle, which
+// charges the privacy budget in a private job.
 func (w *Trainer) train(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 	begin func(*fedavg.Work) (model.Evaluation, error),
@@ -63,7 +65,9 @@ func (w *Trainer) train(
 	work.Epochs = cmp.Or(w.epochTimes.plan(t, s), work.Epochs)
 	u, err := w.runner.update(ctx, client, work)
 	if w.rows != nil && w.rows.Err() != nil {
-		return nil, w.rows.Err() // the result is discarded unseen, so no privacy budget is spent
+		// The rows became invalid during training, for example through an erasure. The result is
+		// discarded without being revealed, so no privacy budget is spent.
+		return nil, w.rows.Err()
 	}
 	if err := s.spec.guard.settle(ctx, w, t, s, err); err != nil {
 		return nil, err
@@ -130,13 +134,16 @@ func (w *Trainer) runValidation(
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
 	e, err = w.rows.Evaluate(m.Statistics, measured, c.wrap(m, p), m.Network.Outputs())
 	if !protocol.AllLabelKinds.In(t.Protocol) {
-		e.Sums = nil // older coordinators cannot decode the sums
+		// The task uses an older protocol version, whose coordinators cannot decode the
+		// evaluation's task-specific sums.
+		e.Sums = nil
 	}
 	return updatecodec.EvaluationForProtocol(t.Protocol, measured, e), cmp.Or(err, p.Err())
 }
 
-// globalModel fetches the model to train. In protocol version 1, the statistics of a multiclass
-// model are in a separate blob.
+// globalModel fetches the model that the round starts from. The model file normally includes the
+// column statistics. In protocol version 1, a multiclass model does not include them, so they are
+// fetched from a separate blob.
 func (w *Trainer) globalModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*model.Model, error) {
@@ -159,8 +166,9 @@ func (w *Trainer) globalModel(
 	return m, s.checkArchitecture(t.Model, m.Network)
 }
 
-// prepareFromTensors prepares training on the slot's examples, which have no validation split, or
-// on a trainer's own data.
+// prepareFromTensors prepares training for a job that has no schema and so does not read the node's
+// tables. The examples come either from a simulation, which provides no validation split, or from
+// an external trainer's own data.
 func (w *Trainer) prepareFromTensors(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
 ) (none model.Evaluation, err error) {
@@ -184,7 +192,8 @@ func (s *ParsedJob) checkArchitecture(id []byte, network *model.Network) error {
 	return nil
 }
 
-// fetchServerState fetches the server state that the strategy shares with nodes.
+// fetchServerState fetches the vectors that the strategy maintains on the coordinators and that
+// nodes need for training. It returns nil if the strategy has no such vectors.
 func (w *Trainer) fetchServerState(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) ([][]float32, error) {
@@ -206,7 +215,8 @@ func (w *Trainer) fetchServerState(
 	return s.Shared(state), nil
 }
 
-// evaluate evaluates each candidate on the validation split.
+// evaluate runs an evaluation round: it evaluates each model that the task lists (its candidates)
+// on the validation split.
 func (w *Trainer) evaluate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*fedavg.Update, error) {
@@ -219,7 +229,8 @@ func (w *Trainer) evaluate(
 		r.comparer.layout = s.Distances(len(t.Candidates))
 	}
 	for i := range t.Candidates {
-		w.closeRunner() // keep only one model in memory
+		// Free the previous model before loading the next, so that only one is in memory at a time.
+		w.closeRunner()
 		w.file = nil
 		memory.Release(4 * s.Network.Size())
 		e, err := w.evaluateCandidate(ctx, t, s, i, r)
@@ -239,8 +250,9 @@ func (w *Trainer) evaluate(
 	return u, err
 }
 
-// evaluateCandidate evaluates a candidate, and also reviews it if the task requests that. If there
-// are several candidates, the last may be a served model with an older schema.
+// evaluateCandidate evaluates the task's i-th model. If the task requests it, it also collects the
+// model's concept drift statistics (see package review). If the task lists several models, the last
+// may be the currently served model, which is allowed to have an older schema.
 func (w *Trainer) evaluateCandidate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, i int, r *reviewer,
 ) (e model.Evaluation, err error) {
@@ -263,7 +275,8 @@ func (w *Trainer) evaluateCandidate(
 		return w.review(ctx, t, s, m, r)
 	}
 	if m.Schema.Digest() != s.Schema.Digest() {
-		// only the evaluation is used; the review is discarded
+		// The model has an older schema, which w.review can handle. Only its evaluation is needed,
+		// so the concept drift statistics go to a temporary reviewer and are discarded.
 		return w.review(ctx, t, s, m, &reviewer{unit: r.unit})
 	}
 	return w.evaluateModel(ctx, t, s, m)
@@ -296,8 +309,9 @@ func (w *Trainer) fetchModel(
 	return m, nil
 }
 
-// fetch returns a blob of the current task. It downloads in another goroutine, because the
-// low-priority training thread would have to be woken for each chunk.
+// fetch returns a blob that the current task needs. It runs the download in another goroutine and
+// waits for it. Otherwise the download would run on the low-priority training thread, which would
+// have to be woken for each chunk.
 func (w *Trainer) fetch(ctx context.Context, id []byte) (body []byte, err error) {
 	var elsewhere sync.WaitGroup
 	elsewhere.Go(func() { body, err = w.Fetch(ctx, id, &w.lastJob.Job) })

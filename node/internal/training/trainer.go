@@ -53,39 +53,54 @@ type Trainer struct {
 	Ledger        *budget.Ledger
 	StrategyState *StrategyState
 	Programs      Programs
-	Columns       *columncheck.Watch  // may be nil
-	Encoders      *encodercache.Cache // may be nil
-	Records       *masking.Records    // may be nil
-	// Sessions holds the masked rounds, whose pending updates count against the memory budget. It
-	// may be nil.
+	// Columns monitors how well the node's columns match its jobs. It may be nil.
+	Columns  *columncheck.Watch
+	Encoders *encodercache.Cache // Encoders holds the pretrained text encoders. It may be nil.
+	// Records holds the node's persistent records of masked rounds. It may be nil.
+	Records *masking.Records
+	// Sessions holds the masked rounds in progress. Their updates are still in memory, so they
+	// reduce the memory that is available for a new task. Sessions may be nil.
 	Sessions *masking.Sessions
 
 	// Fetch returns a blob to which a task of the job refers.
 	Fetch func(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error)
 	// Pause is called before each training step, to give predictions priority. It may be nil.
-	Pause     func()
-	Rand      protect.RandSource
-	Algorithm jobspec.Builder // if nil, the job's algorithm is used
-	Host      Host            // if nil, the trainer uses its own slot
-	Tensors   Tensors         // nil if the host's slots contain no examples
+	Pause func()
+	Rand  protect.RandSource
+	// Algorithm, if not nil, builds the training algorithm in place of the one that the job
+	// specifies.
+	Algorithm jobspec.Builder
+	// Host provides the training workspace. If it is nil, the Trainer uses a workspace of its own.
+	Host Host
+	// Tensors is set in a simulation, where Host supplies the training examples. Otherwise it is
+	// nil.
+	Tensors Tensors
 	// EpochClock is used to time epochs, so that a slow node can train fewer of them. If it is nil,
-	// time limits are ignored.
+	// the node trains all epochs regardless of the round's deadline.
 	EpochClock func() time.Time
 
-	metricsAllowed atomic.Bool // see AllowMetrics
+	// metricsAllowed is true if the privacy officers allow nodes to send metrics about their rows.
+	metricsAllowed atomic.Bool
 
-	busy       atomic.Bool // a task is being computed
+	busy       atomic.Bool // true while an update is being computed
 	epochTimes epochTimes
 	lastJob    *ParsedJob // job of the last task
 	runner     runner     // holds the current task's model; may be nil
-	file       []byte     // model file whose memory an external model shares
-	ownSlot    Slot
-	slot       *Slot            // slot of the current task
-	cache      fedavg.Cache     // derived from the slot's examples
-	rows       *examples.Reader // rows of the current task; nil if its job has no schema
-	// snapshot from which the update was computed; set until Work's callback returns
-	source     *store.Snapshot
-	weightRows int64 // number of training rows in source, for a masked job; 0 if unknown
+	// file is the content of the current external model's file. The decoded model points into this
+	// buffer.
+	file    []byte
+	ownSlot Slot
+	slot    *Slot // training workspace of the current task
+	// cache holds data that training derives from a simulated node's examples and reuses between
+	// rounds.
+	cache fedavg.Cache
+	rows  *examples.Reader // rows of the current task; nil if its job has no schema
+	// source is the snapshot of the table from which the current update was computed. It is cleared
+	// when Work returns.
+	source *store.Snapshot
+	// weightRows is the number of training rows in the current task's table, from which the weight
+	// of a masked update is derived. It is 0 if the rows were not counted.
+	weightRows int64
 }
 
 // IsBusy reports whether the trainer is computing an update. It is safe for concurrent use.
@@ -162,14 +177,15 @@ func (w *Trainer) Work(
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {
-		// The file's buffer holds the update. It can be recycled, because only a masked round needs
-		// the update after this point.
+		// The update is stored in the buffer of the model file. In an unmasked round the update is
+		// no longer needed, so the buffer can be recycled. A masked round still needs it.
 		memory.Reuse(w.file)
 	}
 	return nil
 }
 
-// dropBuffers frees the training buffers of a large model. The update does not share their memory.
+// dropBuffers frees the training buffers after a task if the model is large. The computed update
+// stays valid, because it does not point into these buffers.
 func (w *Trainer) dropBuffers(s *ParsedJob) {
 	if s.Query != nil {
 		return
@@ -233,16 +249,17 @@ func (w *Trainer) computeOnce(
 	return u, err
 }
 
-// minEvalRows is the minimum number of validation rows in a window. With a lower minimum, a node
-// could almost never detect that a model is worse. With a higher one, small nodes would have to
-// evaluate on rows from long before a concept drift.
+// minEvalRows is the minimum number of validation rows to read when a task evaluates only recent
+// rows. With a lower minimum, a node could almost never detect that a model is worse. With a higher
+// one, small nodes would have to evaluate on rows from long before a concept drift.
 const minEvalRows = 5
 
-// applyWindows applies a task's training and evaluation windows to the reader. The training window
-// is widened to the job's minimum_examples, which the table is known to have.
+// applyWindows restricts the rows that a task reads to its training and evaluation windows, which
+// select recent rows. The training window is widened, if necessary, to the job's minimum_examples.
+// An earlier check has confirmed that the table has that many rows.
 //
 // Private jobs ignore the windows, because one row must not affect which other rows are read. If
-// the job is masked or the rows are protected, the windows are coarsened so that no choice of
+// the job is masked or the rows are protected, the windows are made coarser, so that no choice of
 // windows can isolate a single row.
 func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
 	train, evalWindow := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)

@@ -14,9 +14,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Weigh sets the weight of a masked update to the node's public weight, which is a coarse row count
-// used for all kinds of round. It must be called during Work's callback. The weight of a private
-// job is left unchanged, because it is already a noised count.
+// Weigh sets the weight of a masked update to the node's public weight. The public weight is a
+// coarsely rounded row count, and it is used in statistics, training and evaluation rounds alike.
+// In a private job the weight is left unchanged, because it is already a noised count. Weigh must
+// be called during Work's callback.
 func (w *Trainer) Weigh(
 	t Task, s *ParsedJob, round updatecodec.Round, u *fedavg.Update,
 ) (updatecodec.Round, error) {
@@ -24,7 +25,9 @@ func (w *Trainer) Weigh(
 		return round, nil
 	}
 	rows, atLeast := max(w.weightRows, round.ExactRows(u)), false
-	if w.weightRows == 0 { // the row count is known only from the update
+	// The table's rows were not counted, so the count comes from the update. It is only a lower
+	// bound if it has reached weight_cap or comes from an evaluation.
+	if w.weightRows == 0 {
 		atLeast = rows >= t.Job.WeightCap || t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	} else if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
 		rows = w.weightRows
@@ -36,13 +39,14 @@ func (w *Trainer) Weigh(
 	return round.SetPublicWeight(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
-// countWeightRows counts the training rows for a masked task. It includes rows outside the task's
-// windows: coordinators can choose windows freely, so a weight that depended on them would let
-// coordinators count individual rows.
+// countWeightRows counts the training rows from which the weight of a masked update is derived. It
+// counts all rows, even if the task selects only recent ones. Coordinators can choose that
+// selection freely, so a weight that depended on it would let them count individual rows.
 //
-// By itself, weight_cap does not limit evaluations or tallies (the sums over rows from which models
-// such as trees learn). If the node owner limits the node's share of a sum, a tally therefore reads
-// at most weight_cap rows. An evaluation reads the same fraction of the validation rows.
+// It also enforces the node owner's limit, if any, on the node's share of a masked sum. By itself,
+// weight_cap does not limit evaluations or tallies (the sums over rows from which models such as
+// trees learn). A tally therefore reads at most weight_cap training rows, and an evaluation reads
+// the same fraction of the validation rows.
 func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	if !s.Masks().On || s.spec.IsPrivate() {
 		return nil
@@ -60,13 +64,14 @@ func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	return err
 }
 
-// boundWindows narrows a task's windows to enforce the node owner's limit on the node's share of a
-// sum.
+// boundWindows enforces the node owner's limit on the node's share of a masked sum when a task
+// reads only recent rows (a window).
 //
-// Suppose that a window selects a fraction f of the rows. Each peer then contributes at least f
-// times its weight in rows. This node therefore contributes at most f times its own weight, even if
-// it has received many rows since the window's reference time. Gradient rounds need no such limit,
-// since a gradient contributes only according to its weight.
+// Suppose that a window selects the newest fraction f of the rows. Every other node then
+// contributes at least f times its weight in rows. boundWindows narrows the window so that this
+// node contributes at most f times its own weight, even if it has received many rows since the
+// window's reference time. Training by gradients needs no such limit, since a gradient contributes
+// only according to its weight.
 func (w *Trainer) boundWindows(
 	t *choirv1.Task, s *ParsedJob, train, evalWindow review.Window,
 ) (_, _ review.Window) {
@@ -80,7 +85,9 @@ func (w *Trainer) boundWindows(
 		share := int64(window.Newest) * min(t.Job.WeightCap, w.weightRows) / w.weightRows
 		return review.Window{At: math.MaxInt64, Newest: uint32(max(share, 1))}
 	}
-	// A review reports on the window of the last training round.
+	// An evaluation round comes after the job's last training round, and its concept drift
+	// statistics describe the rows which that round read. Use the last training round's number in
+	// that case.
 	round := min(t.Key.Round, t.Job.Rounds)
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || s.Counts(round) {
 		train = bound(train)
@@ -88,9 +95,9 @@ func (w *Trainer) boundWindows(
 	return train, bound(evalWindow)
 }
 
-// reportedRows returns the number of training rows that is compared with a job's minimum_examples.
-// With secure aggregation it is rounded up to the node's public weight, because otherwise refusals
-// would reveal the exact row count.
+// reportedRows returns the number of training rows to compare with a job's minimum_examples. For a
+// masked job, the number is rounded up to the node's public weight (a coarse row count). Otherwise
+// the coordinators could learn the exact row count from which jobs the node declines.
 func (w *Trainer) reportedRows(job *Spec, schema *schemas.Schema, rows int) int64 {
 	if !job.Declared.Masks.On || rows < weight.Min {
 		return int64(rows)

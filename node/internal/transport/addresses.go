@@ -10,8 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// After a call to a coordinator fails, that coordinator is moved to the end of the list for a
-// cooldown period. The period doubles if the coordinator fails again afterwards, because each try
+// After a call to a coordinator fails, the client tries that coordinator last for a cooldown
+// period. If the coordinator fails again after the cooldown, the period doubles, because each try
 // may cost a TLS handshake.
 const (
 	FailureCooldown    = 30 * time.Second
@@ -64,8 +64,8 @@ func UnknownAddresses(addresses, known []string) (out []string) {
 	return out
 }
 
-// PreferAdvised makes the client try the upload addresses recommended by a coordinator first. The
-// recommendation omits coordinators that cannot decrypt the task's updates.
+// PreferAdvised takes the upload addresses that a poll reply recommends, and makes the client try
+// them first. The recommendation omits coordinators that cannot decrypt the task's updates.
 func (c *Client) PreferAdvised(advised []*choirv1.UploadAddress) {
 	var named []string
 	for _, a := range advised {
@@ -76,7 +76,8 @@ func (c *Client) PreferAdvised(advised []*choirv1.UploadAddress) {
 	}
 }
 
-// Prefer makes the client try the given addresses before the identity's other addresses.
+// Prefer makes the client try the given addresses first, before the other coordinator addresses
+// that the node knows.
 func (c *Client) Prefer(addresses []string) { c.UseOnly(addressesFrom(c.id, addresses)) }
 
 // UseOnly makes the client try exactly these addresses, in this order. There must be at least one.
@@ -85,7 +86,7 @@ func (c *Client) UseOnly(all []string) {
 	defer c.mu.Unlock()
 	c.addresses = slices.Clone(all)
 	gone := func(address string) bool { return !slices.Contains(c.addresses, address) }
-	c.disconnect(gone) // close connections to removed addresses
+	c.disconnect(gone) // Close the connections to addresses that are no longer in the list.
 	c.failed = slices.DeleteFunc(c.failed, func(f failure) bool { return gone(f.address) })
 }
 
@@ -117,7 +118,8 @@ func (c *Client) lastCallFailed(address string) bool {
 	return slices.ContainsFunc(c.failed, func(f failure) bool { return f.address == address })
 }
 
-// recordFailure records a failed call, and returns the number of addresses.
+// recordFailure records that a call to an address failed, which starts or extends a period in which
+// that address is tried last. It returns the total number of coordinator addresses.
 func (c *Client) recordFailure(address string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -48,7 +48,7 @@ func (c *Client) SyncOrders(
 }
 
 // inquireOrders implements SyncOrders for a revoked node. It connects without a client certificate,
-// which would fail the handshake.
+// because presenting the revoked certificate would make the TLS handshake fail.
 func (c *Client) inquireOrders(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
 ) (err error) {
@@ -94,9 +94,9 @@ func (c *Client) ProveHead(
 	})
 }
 
-// ClaimSuccession sends the node's claim to replace an earlier node. It tries each coordinator
-// once, until one accepts or rejects the claim. The isAnswer callback reports whether an error is a
-// rejection rather than a failed call.
+// ClaimSuccession asks the coordinators to recognise this node as the replacement of an earlier
+// node. It tries each coordinator once, until one accepts or rejects the request. The isAnswer
+// callback reports whether an error is such a rejection rather than a failed call.
 func (c *Client) ClaimSuccession(
 	ctx context.Context, req *choirv1.SucceedRequest, isAnswer func(error) bool,
 ) (reply *choirv1.SucceedReply, err error) {

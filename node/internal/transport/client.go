@@ -31,28 +31,36 @@ type Client struct {
 	dial func(ctx context.Context, address string) (net.Conn, error)
 	now  func() time.Time
 
-	ignoreSilence bool // see Options
-	plainPolls    bool // see Options
+	ignoreSilence bool // copy of Options.IgnoreSilence
+	plainPolls    bool // copy of Options.PlainPolls
 	inlined       atomic.Pointer[inlineModel]
 	path          netPath
-	probes        sync.WaitGroup // probe goroutines, which exit when their links close
-	jitters       atomic.Uint64  // number of jitter values drawn so far
+	// probes tracks the goroutines that check whether a coordinator is alive. Each exits at the
+	// latest when its connection closes.
+	probes sync.WaitGroup
+	// jitters counts the calls to Jitter. The count selects the next pseudo-random value.
+	jitters atomic.Uint64
 
-	reachability  reachability
-	OnPollFailure PollFailure // set before the first poll
+	reachability reachability
+	// OnPollFailure holds the callbacks for failed polls. Set it before the first poll.
+	OnPollFailure PollFailure
 	// lastTaskEnd is when the last task ended. Only the polling goroutine may use the fields in
 	// this group.
 	lastTaskEnd             time.Time
-	polled                  string // the last polled address
+	polled                  string // address of the coordinator that was polled last
 	reported, conditionSent lastSent
 	polls                   route
 	tasks                   taskCache
-	supportsPipelining      bool // the coordinator that sent the last task supports pipelining
+	// supportsPipelining is true if the coordinator that sent the last task lets the node poll for
+	// the next task while it is still uploading its update.
+	supportsPipelining bool
 
-	mu        sync.Mutex // guards the fields below
-	chain     [][]byte   // the node's certificate chain
-	addresses []string   // in the order of rankAddresses, never empty
-	failed    []failure  // recent failures, at most one per address, latest last
+	mu    sync.Mutex // guards the fields below
+	chain [][]byte   // the node's certificate chain
+	// addresses lists the coordinators in order of preference (see rankAddresses). It is never
+	// empty.
+	addresses []string
+	failed    []failure // failed holds the most recent failed call of each address, oldest first.
 	links     map[string]*link
 }
 
@@ -67,9 +75,9 @@ type Options struct {
 	// IgnoreSilence disables liveness probes of a coordinator that has stopped sending. Set it if
 	// the coordinator shares its CPU with the node.
 	IgnoreSilence bool
-	// PlainPolls makes polls request tasks in full, with no cached parts omitted and no model
-	// included in the response. Set it if many nodes share one process's memory and there is no
-	// real network.
+	// PlainPolls turns off two optimisations of polls: omitting the parts of a task that the node
+	// has cached, and embedding a small model in the reply. Set it if many nodes share one
+	// process's memory and there is no real network.
 	PlainPolls bool
 }
 
@@ -96,7 +104,7 @@ func (c *Client) Certificate() [][]byte {
 func (c *Client) Leaf() *x509.Certificate {
 	leaf, err := x509.ParseCertificate(c.Certificate()[0])
 	if err != nil {
-		panic(err) // unreachable: it has been parsed before
+		panic(err) // This cannot happen, because the certificate has been parsed successfully before.
 	}
 	return leaf
 }
@@ -133,7 +141,7 @@ func (c *Client) disconnectIfSilent(address string) {
 func (c *Client) disconnect(which func(address string) bool) {
 	for address, l := range c.links {
 		if which(address) {
-			_ = l.conn.Close() // cancels the connection's calls
+			_ = l.conn.Close() // Closing the connection also cancels the calls in progress on it.
 			delete(c.links, address)
 		}
 	}
@@ -155,7 +163,7 @@ func (c *Client) linkTo(address string) (*link, error) {
 	return l, nil
 }
 
-// Close closes all connections and waits for their probes to exit.
+// Close closes all connections, and waits for the goroutines that send liveness probes to exit.
 func (c *Client) Close() {
 	c.disconnectAll()
 	c.probes.Wait()

@@ -16,9 +16,11 @@ import (
 // Copy is the state of a download that writes a blob directly to a file, one chunk at a time. The
 // caller must verify the file.
 type Copy struct {
-	ID      []byte
-	To      io.WriterAt
-	Written int64 // bytes already written; reset to 0 if this exceeds the blob's length
+	ID []byte
+	To io.WriterAt
+	// Written is the number of bytes already written, from which the download resumes. If it
+	// exceeds the blob's length, the download restarts from 0.
+	Written int64
 	// Progress is called once the blob's length is known, and again after each chunk. If it returns
 	// an error, the copy stops.
 	Progress func(done, total int64) error

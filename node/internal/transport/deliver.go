@@ -14,8 +14,8 @@ import (
 // SettleTimeout is how long GetOutcome retries on a fast connection.
 const SettleTimeout = 30 * time.Second
 
-// Deliver uploads an encrypted update and passes the coordinator's outcome to the accept callback.
-// It retries until the callback returns nil or ctx is done.
+// Deliver uploads an encrypted update and passes the coordinator's response (a receipt or a signed
+// refusal) to the accept callback. It retries until the callback returns nil or ctx is done.
 func (c *Client) Deliver(
 	ctx context.Context, u *Upload, accept func(*choirv1.Outcome) error,
 ) error {
@@ -25,10 +25,13 @@ func (c *Client) Deliver(
 			return accept(out)
 		}
 		if status.Code(err) == codes.InvalidArgument {
-			// Keep retrying: once the round ends, the coordinator returns a signed refusal.
+			// The coordinator rejected the update without signing a refusal, so the node has no
+			// final outcome. Keep retrying: once the round ends, the coordinator returns a signed
+			// refusal.
 			c.log.Warn("update rejected without a signed refusal", "job", u.Key.GetJob(),
 				"round", u.Key.GetRound(), "attempt", u.Key.GetAttempt(), "error", err)
-			_ = pause.For(ctx, MaxInitialBackoff) // c.retry notices if ctx is done
+			// If ctx is cancelled during the pause, c.retry detects that and returns.
+			_ = pause.For(ctx, MaxInitialBackoff)
 		}
 		return err
 	})

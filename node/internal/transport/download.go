@@ -19,36 +19,46 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// persistAfter is how long a transfer must run before it is saved to disk, and the interval between
-// saves of a download. Fast transfers are therefore never written to disk.
+// persistAfter is how long a transfer must run before its data is saved to disk, so that it can
+// resume after a restart. Faster transfers are never written to disk. A download is saved again at
+// the same interval.
 const persistAfter = time.Second
 
 const (
 	// stallTimeout is how long a download on a fast connection may receive no data before it fails
 	// over to another coordinator.
 	stallTimeout = 5 * time.Second
-	// a download fails after this long without progress from any coordinator
+	// FetchTimeout is how long a download may make no progress at any coordinator before it fails.
 	FetchTimeout = 5 * time.Minute
 	maxBlob      = min(2<<30, math.MaxInt)
-	// maxPrealloc is the maximum number of bytes to allocate in advance. The size that a
-	// coordinator declares is not trusted until this much data has arrived.
+	// maxPrealloc limits the buffer that is allocated at the start of a download. The blob size
+	// that the coordinator declares may be false, so the full size is allocated only after this
+	// many bytes have arrived.
 	maxPrealloc = 8 << 20
 )
 
 // Download is the state of a blob download. It can resume from any coordinator.
 type Download struct {
-	ID       []byte
-	Base     []byte // if set, download the diffs from blob Base to blob ID, not the blob itself
-	Tail     []byte // expected last bytes of the blob; they are downloaded only if they prove wrong
-	Disk     partial.Dir
-	Progress func(done, total uint64) // may be nil
-	// rejects a blob that is too large before it is stored; may be nil
+	ID []byte
+	// Base, if set, is the id of an earlier blob. The download then consists of the diffs that turn
+	// that blob into blob ID.
+	Base []byte
+	// Tail holds what the caller expects the blob's last bytes to be. These bytes are not
+	// downloaded unless the blob's digest shows that they are wrong.
+	Tail []byte
+	Disk partial.Dir
+	// Progress, if not nil, is called with the bytes received so far and the total.
+	Progress func(done, total uint64)
+	// CheckSize, if not nil, is called with the size of a large blob before the blob is stored. It
+	// returns an error to reject the blob as too large.
 	CheckSize func(total int64) error
 
-	route       route
-	timeout     *time.Timer
-	body        []byte
-	maxReceived int // maximum of len(body) so far
+	route   route
+	timeout *time.Timer
+	body    []byte
+	// maxReceived is the greatest length that body has reached. After the download restarts, only
+	// bytes beyond this length count as progress.
+	maxReceived int
 	written     int // bytes saved to disk
 	wrote       time.Time
 }
@@ -112,13 +122,16 @@ func (d *Download) resume(ctx context.Context, w *watchdog) error {
 		return err
 	}
 	d.restart()
-	if resumed { // the saved prefix may have been wrong, so retry with the same coordinator
+	// The download resumed from earlier data and did not produce the requested blob. That data may
+	// have been wrong, so download the whole blob from the same coordinator.
+	if resumed {
 		return d.resume(ctx, w)
 	}
 	return errors.New("the coordinator sent a different blob from the one requested")
 }
 
-// receive reads one stream to its end.
+// receive requests the missing part of the blob from one coordinator, and appends the chunks to
+// d.body as they arrive.
 func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	omit := uint64(len(d.Tail))
 	stream, err := w.link.GetBlob(ctx,
@@ -129,7 +142,7 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	var total, received uint64
 	began := time.Now()
 	for first := true; first || uint64(len(d.body))+omit < total; first = false {
-		// receive directly into the spare capacity of body
+		// Decode the chunk directly into the unused capacity of d.body, to avoid a copy.
 		m := &choirv1.BlobChunk{Data: d.body[len(d.body):]}
 		err := stream.RecvMsg(m)
 		if errors.Is(err, io.EOF) {
@@ -140,7 +153,9 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 		}
 		if first {
 			total = m.Total
-			if m.Offset == 0 { // older coordinators ignore the offset
+			// Older coordinators ignore the requested offset and send the blob from its start.
+			// Discard any data received earlier.
+			if m.Offset == 0 {
 				d.restart()
 			}
 			if err := d.admit(total); err != nil {
@@ -160,8 +175,9 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	return nil
 }
 
-// addTail appends the given number of bytes from the end of d.Tail to the downloaded data, provided
-// that the result matches d.ID. It reports whether it did.
+// addTail tries to complete the blob without downloading its last bytes, by taking the given number
+// of bytes from the end of d.Tail. It keeps the result only if its digest matches d.ID, and reports
+// whether it does.
 func (d *Download) addTail(bytes int) bool {
 	whole := append(d.body, d.Tail[len(d.Tail)-bytes:]...)
 	d.Tail = nil
@@ -179,7 +195,8 @@ func (d *Download) admit(total uint64) error {
 	return d.CheckSize(int64(total))
 }
 
-// add appends a chunk.
+// add appends a downloaded chunk to d.body and reports the progress. The total argument is the blob
+// size that the coordinator declared.
 func (d *Download) add(chunk []byte, total uint64) error {
 	size := uint64(len(d.body)) + uint64(len(chunk))
 	switch {
@@ -191,7 +208,9 @@ func (d *Download) add(chunk []byte, total uint64) error {
 	case size <= uint64(cap(d.body)):
 	case size <= maxPrealloc:
 		d.body = append(memory.Buffer(int(min(total, maxPrealloc))), d.body...)
-	default: // enough data has arrived to trust the declared size
+	// More than maxPrealloc bytes have arrived, so trust the size that the coordinator declared and
+	// allocate all of it.
+	default:
 		d.body = append(memory.Buffer(int(total)), d.body...)
 	}
 	d.body = append(d.body, chunk...)
@@ -208,15 +227,15 @@ func (d *Download) add(chunk []byte, total uint64) error {
 	return nil
 }
 
-// HasID reports whether id is the id of a blob.
+// HasID reports whether id is the digest that identifies a blob with the given content.
 func HasID(body, id []byte) bool {
 	own := blob.ID(body)
 	return bytes.Equal(own[:], id)
 }
 
-// ChainFile returns the file name for a download of the chain of diffs that starts at the blob with
-// id base. The name does not depend on the blob at which the chain ends, because the chain for a
-// later round starts with the same bytes.
+// ChainFile returns the name of the file that holds a download of consecutive model diffs, starting
+// from the blob with id base. The name does not depend on the target blob. The diffs for a later
+// round start with the same bytes, so their download can continue in the same file.
 func ChainFile(base []byte) string { return "chain-" + hex.EncodeToString(base) }
 
 // IsOnDisk reports whether the whole download has been written to its directory.

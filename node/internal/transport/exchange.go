@@ -11,13 +11,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// minExchangeWait is the minimum long-poll time that an exchange requests. Each new call resends
-// the message, so short waits would waste traffic.
+// minExchangeWait is the minimum time for which Exchange asks a coordinator to hold a call open
+// while it waits for the next step. Each new call resends the node's message, so short waits would
+// waste traffic.
 const minExchangeWait = 5 * time.Second
 
-// Exchange sends the node's message for one step of a masked round to any coordinator, and repeats
-// it until the round is over or moves to another step. Like Poll, it probes a coordinator that
-// stops sending.
+// Exchange sends the node's message for one step of a masked round to any coordinator. It repeats
+// the call until the round is over or moves to another step. If the coordinator stops sending data,
+// Exchange checks whether it is still alive, as Poll does.
 func (c *Client) Exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest, wait time.Duration,
 ) (reply *choirv1.ExchangeReply, err error) {

@@ -28,34 +28,39 @@ const (
 	// is long enough for concurrent handshakes with all coordinators at 64 kbit/s with a round trip
 	// of 1.5 s.
 	InquiryTimeout = 30 * time.Second
-	InquiryDial    = 5 * time.Second // the part of InquiryTimeout allowed for the TCP connection
+	// InquiryDial is the part of InquiryTimeout that is allowed for opening the TCP connection.
+	InquiryDial = 5 * time.Second
 
 	maxInquiryPause     = 4 * time.Hour
 	offlineInquiryPause = 30 * time.Second
 
 	HandshakeBytes = 6000
-	// Failed inquiries are rate-limited by their traffic. The first freeInquiryBytes cause no
-	// delay. Each further byte delays the next inquiry by inquiryPausePerByte, which limits the
-	// traffic to 0.4 MB a day.
+	// These constants limit the traffic of failed inquiries (calls without a client certificate).
+	// The first freeInquiryBytes cause no delay. Each further byte delays the next inquiry by
+	// inquiryPausePerByte, which limits the traffic to 0.4 MB a day.
 	freeInquiryBytes    = 300_000
 	inquiryPausePerByte = 200 * time.Millisecond
 )
 
-// Backoff schedules the retries of failed inquiries. It uses the monotonic clock, because the
-// node's clock may be adjusted in the meantime.
+// Backoff schedules the retries of failed inquiries (calls without a client certificate). It uses
+// the monotonic clock, because the node's clock may be adjusted between retries.
 type Backoff struct {
 	next time.Time
 	wait time.Duration
-	paid time.Time // end of the delay that the traffic so far has incurred; see AddTraffic
+	// paid is the earliest time at which the traffic limit allows another inquiry. AddTraffic moves
+	// it forward for each byte transferred.
+	paid time.Time
 }
 
 // IsDue reports whether it is time for the next inquiry.
 func (p *Backoff) IsDue() bool { return !time.Now().Before(p.next) }
 
-// Postpone schedules the next inquiry and returns the delay until then. The initial delay is given
-// by the first argument, and it doubles with each call. If no coordinator was reached, the inquiry
-// cost almost nothing. The delay then stops growing at offlineInquiryPause, so that the node
-// reconnects promptly after a long outage.
+// Postpone schedules the next inquiry and returns the delay until then. The delay starts at the
+// given duration (first) and doubles with each call.
+//
+// The reached argument is false if no coordinator could be contacted. Such an inquiry causes almost
+// no traffic, so the delay stops growing at offlineInquiryPause. This lets the node reconnect
+// promptly after a long outage.
 func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	longest := maxInquiryPause
 	if !reached {
@@ -67,8 +72,8 @@ func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	return pause
 }
 
-// AddTraffic records the traffic of an inquiry. It delays the next inquiry by up to a day if recent
-// ones were large, for example because of a long chain of rosters.
+// AddTraffic records how many bytes an inquiry transferred. If recent inquiries transferred a lot,
+// for example because they downloaded many rosters, it delays the next inquiry by up to a day.
 func (p *Backoff) AddTraffic(bytes int) {
 	now := time.Now()
 	if free := now.Add(-freeInquiryBytes * inquiryPausePerByte); p.paid.Before(free) {
@@ -105,8 +110,8 @@ func InquireAll[T any](
 	}
 }
 
-// DialWithin wraps dial with a timeout of d, for addresses that may not respond, such as that of a
-// former coordinator.
+// DialWithin returns a dialer that calls dial with a timeout of d. It is meant for addresses that
+// may never respond, such as the address of a former coordinator.
 func DialWithin(d time.Duration, dial rpc.Dialer) rpc.Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, d)
@@ -115,15 +120,17 @@ func DialWithin(d time.Duration, dial rpc.Dialer) rpc.Dialer {
 	}
 }
 
-// Restoration is a coordinator's response about the last restore of the federation.
+// Restoration is one coordinator's response to RestorationAt. It holds the signed record of the
+// last time that the federation was restored from a backup.
 type Restoration struct {
 	Address string
 	By      ed25519.PublicKey // public key of the coordinator
 	Record  []byte
 }
 
-// RestorationAt requests the last restore record from one coordinator. It presents no client
-// certificate, because the coordinator is not trusted yet.
+// RestorationAt asks one coordinator for the signed record of the last time that the federation was
+// restored from a backup. It presents no client certificate, because the coordinator is not trusted
+// yet.
 func (c *Client) RestorationAt(
 	ctx context.Context, address string, later uint64,
 ) (Restoration, error) {
@@ -136,7 +143,10 @@ func (c *Client) RestorationAt(
 		}
 		answer.By, _ = cs.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
 		if c.id.Roots != nil {
-			c.id.Roots.Learn(cs.PeerCertificates, c.now()) // the current root signs the restore record
+			// Save any newer root certificates that the coordinator presents. The restore record is
+			// signed with the federation's current root key, so the node needs that root to verify
+			// it.
+			c.id.Roots.Learn(cs.PeerCertificates, c.now())
 		}
 		return nil
 	}
@@ -156,8 +166,8 @@ func (c *Client) RestorationAt(
 	return answer, nil
 }
 
-// WithdrawAt sends the node's withdrawal to one coordinator and returns the coordinator's proof
-// without verifying it.
+// WithdrawAt notifies one coordinator that the node is leaving the federation. It returns the
+// coordinator's proof that the withdrawal is in the audit log, without verifying that proof.
 func (c *Client) WithdrawAt(
 	ctx context.Context, address string, w *audit.Withdrawn,
 ) ([]byte, error) {

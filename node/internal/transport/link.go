@@ -32,15 +32,19 @@ type link struct {
 	client  *Client
 
 	dials atomic.Int64 // number of connections opened
-	// number of connections closed after lasting longer than quietTimeout
+	// drops counts the connections that were closed after being open for longer than quietTimeout.
+	// callAt uses it to detect that a connection was dropped during a call.
 	drops    atomic.Int64
-	received atomic.Int64           // bytes received
-	signer   atomic.Pointer[signer] // never nil
+	received atomic.Int64 // bytes received
+	// signer caches the certificate chain of this coordinator's last receipt. It is never nil.
+	signer atomic.Pointer[signer]
 
 	mu       sync.Mutex // guards the fields below
 	lastData time.Time  // when data last arrived
-	probed   time.Time  // when the pending probe was sent; zero if there is none
-	dead     bool       // closed because the coordinator stopped responding
+	// probed is when the outstanding liveness probe was sent, or zero if no probe is outstanding.
+	probed time.Time
+	// dead is true if the link was closed because the coordinator stopped responding.
+	dead bool
 }
 
 // errSilent is the error of a call to a coordinator that has stopped responding.
@@ -104,8 +108,9 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// silence returns how long no data has arrived: in total (all), and since the pending probe was
-// sent (probed). It also reports whether a probe is pending.
+// silence reports how long the link has received no data. The first result is the time since data
+// last arrived. The second is the part of that time since the outstanding liveness probe was sent.
+// The third is true if a probe is outstanding.
 func (l *link) silence() (all, probed time.Duration, probing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,9 +124,10 @@ func (l *link) isDead() bool {
 	return l.dead
 }
 
-// probe sends a request to which every coordinator version responds immediately, if only with an
-// error. The probe outlives the call that triggered it. A late response provides a round-trip
-// measurement, and if no data arrives at all, the link is closed as dead.
+// probe checks whether the coordinator is alive. It sends a request to which every coordinator
+// version responds immediately, even if the response is an error. The probe continues after the
+// call that triggered it has ended. A late response still provides a round-trip measurement. If no
+// data arrives at all, the link is closed.
 func (l *link) probe() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,9 +158,9 @@ func (l *link) probe() {
 	})
 }
 
-// closeDead closes a link that has received no data for the given duration. If all other links have
-// been silent for as long, it closes them too: the node's own address may have changed, which
-// breaks all connections.
+// closeDead closes a link that has received no data for the given duration. If the links to all
+// other coordinators have been silent for as long, it closes them too. In that case the node's own
+// network address may have changed, which breaks every connection.
 func (l *link) closeDead(silent time.Duration) {
 	c := l.client
 	c.path.deadConns.Add(1)
@@ -172,8 +178,8 @@ func (l *link) closeDead(silent time.Duration) {
 }
 
 // TLS returns the TLS configuration for connections to coordinators in the roster. Each handshake
-// is verified against the node's current root, and any newer roots that the coordinator presents
-// are saved.
+// is verified against the root certificate that the node currently trusts. If the coordinator
+// presents newer root certificates, the node saves them.
 func (c *Client) TLS(cred *seal.Credential) *tls.Config {
 	config := seal.ClientTLS(cred, c.id.Trusted(), c.now, "h2", nil)
 	config.VerifyConnection = func(cs tls.ConnectionState) error {

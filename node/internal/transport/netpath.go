@@ -17,20 +17,32 @@ import (
 )
 
 const (
-	quietTimeout    = time.Second            // silence before a probe is sent, on a fast connection
-	ResponseTimeout = 800 * time.Millisecond // silence after a probe before the call fails over
-	deadTimeout     = 8 * time.Second        // silence after a probe before the connection is closed
+	// quietTimeout is how long a call on a fast connection may receive no data before the node
+	// sends a liveness probe.
+	quietTimeout = time.Second
+	// ResponseTimeout is how long the node waits for data after a liveness probe before it moves
+	// the call to another coordinator.
+	ResponseTimeout = 800 * time.Millisecond
+	// deadTimeout is how long the node waits for data after a liveness probe before it closes the
+	// connection.
+	deadTimeout = 8 * time.Second
 
-	defaultRoundTrip = time.Second // assumed until the first measurement
+	// defaultRoundTrip is the round-trip time that is assumed until one has been measured.
+	defaultRoundTrip = time.Second
 	maxRoundTrip     = 15 * time.Second
-	maxBusy          = 2 * time.Minute // cap on the busy_ms that a coordinator reports
-	// size of a TLS record, which must arrive in full before it can be read
+	// A coordinator under load reports how long it may take to respond. maxBusy is the longest such
+	// delay that the node accepts.
+	maxBusy = 2 * time.Minute
+	// tlsRecord is the size of a full TLS record in bytes. A record must arrive completely before
+	// any of it can be read.
 	tlsRecord = 16 << 10
 
-	highRoundTrip = 20 * time.Millisecond // latency above which saving round trips is worth extra work
-	// The node cannot report progress while it receives a model that is inlined in a task. It
-	// therefore accepts only as many bytes as the connection transfers in inlineTime, but at least
-	// minInlineBytes.
+	// highRoundTrip is the round-trip time from which the node does extra work to save round trips,
+	// such as polling for its next task during an upload.
+	highRoundTrip = 20 * time.Millisecond
+	// A coordinator may embed a small model in the reply that carries a task. The node cannot
+	// report progress while it receives such a reply. It therefore limits the embedded model to the
+	// bytes that the connection transfers in inlineTime, but always allows minInlineBytes.
 	inlineTime     = 250 * time.Millisecond
 	minInlineBytes = 8 << 10
 )
@@ -38,17 +50,25 @@ const (
 // netPath holds the node's measurements of its network path to the coordinators. All timeouts are
 // derived from them.
 type netPath struct {
-	up, down  *rate.Limiter // the node owner's bandwidth limit; nil if unlimited
-	bytes     atomic.Int64  // total sent and received
-	deadConns atomic.Int32  // connections closed as unresponsive since the last successful call
+	// up and down enforce the node owner's bandwidth limit. They are nil if there is no limit.
+	up, down *rate.Limiter
+	bytes    atomic.Int64 // total bytes sent and received
+	// deadConns counts the connections that were closed as unresponsive since the last successful
+	// call.
+	deadConns atomic.Int32
 
-	mu           sync.Mutex // guards the fields below
-	measured     bool
-	roundTrip    time.Duration
-	record       time.Duration // time to send one TLS record
-	busy         time.Duration // response delay last reported by a coordinator
-	fetched      float64       // bytes that arrive within inlineTime, at the last download's speed
-	lastWindow   uint64        // window size in bytes that the last upload reached
+	mu        sync.Mutex // guards the fields below
+	measured  bool
+	roundTrip time.Duration
+	record    time.Duration // time to send one TLS record
+	// busy is how long a coordinator last reported that it may take to respond under its load.
+	busy time.Duration
+	// fetched is the number of bytes that would arrive within inlineTime at the speed of the last
+	// download.
+	fetched float64
+	// lastWindow is the congestion window, in bytes, that the last upload reached. The next upload
+	// starts from it.
+	lastWindow   uint64
 	lastWindowAt time.Time
 }
 
@@ -76,7 +96,8 @@ func (l *netPath) recordDownload(bytes int, d time.Duration) {
 
 func (l *netPath) resetDownloads() { l.recordDownload(0, 0) }
 
-// maxInlineBytes returns the maximum size of a model that may be inlined in a task.
+// maxInlineBytes returns the size of the largest model that a coordinator may embed in a poll
+// reply, to save the node a separate download.
 func (l *netPath) maxInlineBytes() uint32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,23 +141,26 @@ func (l *netPath) delay() time.Duration {
 func (l *netPath) quietTimeout() time.Duration    { return max(quietTimeout, l.delay()/2) }
 func (l *netPath) responseTimeout() time.Duration { return max(ResponseTimeout, l.delay()) }
 
-// deadTimeout returns how long a probe may get no response before its connection is closed. It
-// doubles each time that a connection is closed this way, since the network may be slower than
-// measured.
+// deadTimeout returns how long the node waits for a response to a liveness probe before it closes
+// the connection. The time doubles whenever a connection is closed for this reason, since the
+// network may be slower than measured.
 func (l *netPath) deadTimeout() time.Duration {
 	return deadTimeout<<min(l.deadConns.Load(), 3) + 2*l.delay()
 }
 
-// Timeout adapts base, the timeout of a call on a fast connection, to the measured network delay.
-// It includes time for opening a new connection.
+// Timeout returns the timeout to use for a call. The base argument is the timeout on a fast
+// connection. Timeout adds an allowance for the measured network delay, including the time to open
+// a new connection.
 func (c *Client) Timeout(base time.Duration) time.Duration { return base + 2*c.path.delay() }
 
 // meteredConn wraps a connection to count its bytes, enforce the node owner's bandwidth limit and
 // measure the first round trip.
 type meteredConn struct {
 	net.Conn
-	path   *netPath
-	opened time.Time // zero once data has arrived; used only by Read
+	path *netPath
+	// opened is when the connection was opened. Read uses it to measure the first round trip, and
+	// then sets it to zero.
+	opened time.Time
 	closed context.Context
 	close  context.CancelFunc
 }
@@ -195,7 +219,8 @@ func (c *meteredConn) Close() error {
 	return c.Conn.Close()
 }
 
-// minBandwidth is the lowest tested bandwidth, in bytes per second.
+// minBandwidth is the lowest bandwidth limit that may be configured, in bytes per second. Lower
+// rates have not been tested.
 const minBandwidth = 32_000 / 8
 
 // ParseBandwidth parses a rate such as "256kbit" or "1.5 MB/s" and returns it in bytes per second.
@@ -207,7 +232,9 @@ func ParseBandwidth(text string) (float64, error) {
 	unit := strings.TrimLeft(text, "0123456789.")
 	number, err := strconv.ParseFloat(strings.TrimSuffix(text, unit), 64)
 	if unit = strings.TrimSuffix(strings.TrimSpace(unit), "/s"); unit != "" {
-		unit = strings.ToLower(unit[:1]) + unit[1:] // keep the case of b (bits) and B (bytes)
+		// Only the unit's prefix (k, M or G) is case-insensitive. In the rest, b means bits and B
+		// means bytes.
+		unit = strings.ToLower(unit[:1]) + unit[1:]
 	}
 	bytes, known := map[string]float64{"kbit": 125, "kbps": 125, "mbit": 125e3, "mbps": 125e3,
 		"gbit": 125e6, "gbps": 125e6, "kB": 1e3, "mB": 1e6, "gB": 1e9}[unit]
@@ -224,7 +251,8 @@ func ParseBandwidth(text string) (float64, error) {
 // before the first connection is made.
 func (l *netPath) limit(perSecond float64) {
 	if perSecond > 0 {
-		burst := int(min(max(perSecond/50, 1400), 1<<20)) // 20 ms of traffic, but at least one packet
+		// Allow bursts of 20 ms of traffic, but at least one packet and at most 1 MiB.
+		burst := int(min(max(perSecond/50, 1400), 1<<20))
 		l.up = rate.NewLimiter(rate.Limit(perSecond), burst)
 		l.down = rate.NewLimiter(rate.Limit(perSecond), burst)
 	}

@@ -16,20 +16,21 @@ type PollFailure struct {
 	// Recover is called after each failure. It may renew the certificate or search for other
 	// coordinators.
 	Recover func(ctx context.Context)
-	// IsStranded reports whether the node is stranded: it has rejected the latest roster, and
-	// coordinators outside its own roster respond. Polling then slows to ExcludedPollInterval.
+	// IsStranded reports whether the node is cut off from its federation by a roster change. This
+	// is the case if the node has rejected the latest roster and has encountered coordinators that
+	// are not in its own roster. The node then polls only once per ExcludedPollInterval.
 	IsStranded func() bool
-	Revoked    func() // called after each failed poll of a revoked node
+	Revoked    func() // Revoked is called after each failed poll if the node has been revoked.
 }
 
-// EagerTime is how long after a task the node keeps probing the polled coordinator, because the
-// next task may arrive at any moment. After that it sends no probes and detects failures more
-// slowly.
+// EagerTime is the period after a task during which the next task may arrive at any moment. In this
+// period, a polling node sends liveness probes so that it quickly detects a failed coordinator.
+// Afterwards it sends no probes and detects failures more slowly.
 const EagerTime = 30 * time.Second
 
-// Poll requests a task with a long poll. If the previous call to the chosen coordinator failed, or
-// all coordinators failed, Poll requests an immediate response instead, to find out quickly whether
-// the coordinator is alive.
+// Poll requests a task with a long poll, which the coordinator holds open until it has something to
+// send. After a failed call to that coordinator or to all coordinators, Poll requests an immediate
+// response instead. This shows quickly whether the coordinator is alive.
 func (c *Client) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
@@ -50,8 +51,8 @@ func (c *Client) Poll(
 	return reply, err
 }
 
-// lastSent records the value of a poll field that was last sent on a connection, so that it need
-// not be resent.
+// lastSent records the last value of a poll request field and the connection on which it was sent.
+// Later polls on that connection can omit the field while its value is unchanged.
 type lastSent struct {
 	link    *link
 	dial    int64
@@ -59,10 +60,10 @@ type lastSent struct {
 	at      time.Time
 }
 
-// Intervals at which a poll resends its Report and Condition fields even if they are unchanged.
-// Resending is needed because an older poll, sent on an abandoned connection, may have reached the
-// coordinator late and overwritten the newer value. Condition (the node's health report) is larger
-// and less urgent than Report.
+// A poll normally omits its Report (status) and Condition (health report) fields if they are
+// unchanged, but resends them at these intervals. Resending is needed because an older poll on an
+// abandoned connection may reach the coordinator late and overwrite the newer value. Condition is
+// resent less often, because it is larger and less urgent.
 const (
 	reportResendInterval    = 3 * time.Minute
 	conditionResendInterval = time.Hour
@@ -90,7 +91,9 @@ func (c *Client) pollAt(
 	}
 	if c.conditionSent.has(l, req.Condition, conditionResendInterval) {
 		req.Condition = nil
-	} else if req.Condition != nil { // the new condition may arrive even if the call fails
+	} else if req.Condition != nil {
+		// The poll carries a new health report, which may reach the coordinator even if the call
+		// fails. The node can therefore no longer assume that the coordinator has the previous one.
 		c.conditionSent = lastSent{}
 	}
 	roundTrip, _ := c.path.state()
@@ -105,7 +108,10 @@ func (c *Client) pollAt(
 		err = c.completeTask(reply)
 	}
 	if err != nil {
-		if ctx.Err() == nil { // request a smaller inlined model next time: its download cannot resume
+		// The poll may have failed while receiving a model embedded in the reply, and such a
+		// transfer cannot resume. Reset the measured download speed, so that the next poll accepts
+		// only a small embedded model.
+		if ctx.Err() == nil {
 			c.path.resetDownloads()
 		}
 		return nil, err
@@ -122,9 +128,11 @@ func (c *Client) pollAt(
 	return reply, nil
 }
 
-// requestCompactTask adds two things to a poll: the digests of the task parts that the node has
-// cached, and the maximum size of a model that may be inlined in the response. An idle node omits
-// both, because they would enlarge every poll and its bandwidth measurement may be stale.
+// requestCompactTask sets the poll fields that speed up delivery of the next task. They list the
+// task parts that the node has cached, which the coordinator can omit, and give the maximum size of
+// a model that may be embedded in the reply. A node that has had no task recently leaves these
+// fields empty. They would enlarge every poll, and the node's bandwidth measurement may be out of
+// date.
 func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
 	switch {
@@ -144,8 +152,9 @@ func (c *Client) PipelinesPolls() bool { return c.supportsPipelining && c.IsHigh
 // GoodbyeTimeout is how long a stopping node waits for each coordinator. It tries at most two.
 const GoodbyeTimeout = 250 * time.Millisecond
 
-// Goodbye sends a final poll when the node stops. It first tries the last polled coordinator, which
-// is the one that expects the node's next poll, and then one other.
+// Goodbye sends a final poll when the node stops. It first tries the coordinator that it polled
+// last, because that coordinator is expecting the node's next poll. If the call fails, it tries one
+// other coordinator.
 func (c *Client) Goodbye(ctx context.Context, req *choirv1.PollRequest) {
 	addresses := c.Addresses()
 	if i := slices.Index(addresses, c.polled); i > 0 {
@@ -170,8 +179,8 @@ func (c *Client) lastPoll(ctx context.Context, address string, req *choirv1.Poll
 	return err
 }
 
-// RecordTaskEnd records that a task has just ended, which starts the EagerTime period. Only the
-// polling goroutine may call it.
+// RecordTaskEnd records that a task has just ended. For the following EagerTime, polls expect
+// another task soon. Only the polling goroutine may call RecordTaskEnd.
 func (c *Client) RecordTaskEnd() { c.lastTaskEnd = time.Now() }
 
 // Reset closes all connections after the roster or the node's clock has changed, because the

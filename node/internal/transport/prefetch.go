@@ -17,15 +17,17 @@ import (
 // Prefetch is the state of a download that writes all or part of a blob to disk, one chunk at a
 // time. Fetch later reads the file, verifies it, and downloads whatever is missing or wrong.
 type Prefetch struct {
-	ID      []byte
-	Disk    partial.Dir
-	Size    int // size of the blob; 0 if unknown
-	MaxSize int // if Size is 0, larger blobs are skipped and left to Fetch
+	ID   []byte
+	Disk partial.Dir
+	Size int // size of the blob; 0 if unknown
+	// MaxSize applies only if Size is unknown. A blob that turns out to be larger is not
+	// prefetched, and Fetch downloads it later.
+	MaxSize int
 	Written int // bytes already on disk
-	Omit    int // bytes at the end that are not needed
-	// Progress, if not nil, is called with the size of each chunk (more). The total argument is 0,
-	// except in the first call for a blob of unknown Size, where it is the number of bytes to
-	// download.
+	Omit    int // Omit is the number of bytes at the end of the blob that need not be downloaded.
+	// Progress, if not nil, is called after each chunk, with the chunk's size as the first
+	// argument. If Size was unknown, the first call also passes the number of bytes to download as
+	// total. In all other calls, total is 0.
 	Progress func(more, total int)
 
 	route   route
@@ -73,7 +75,9 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 			return err
 		case len(m.Data) == 0 || first && m.Total != uint64(p.Size):
 			return errors.New("the coordinator sent a different blob from the one requested")
-		case first && m.Offset == 0: // older coordinators ignore the offset
+		// Older coordinators ignore the requested offset and send the blob from its start, so write
+		// the file from its start too.
+		case first && m.Offset == 0:
 			p.Written = 0
 		}
 		if !p.Disk.Write(hex.EncodeToString(p.ID), p.Written, m.Data) {

@@ -17,10 +17,12 @@ const (
 	// MembershipRetry is the initial delay before a node whose polls keep failing asks again
 	// whether it has been revoked.
 	MembershipRetry = 30 * time.Second
-	// membershipTimeout is the timeout of the first membership check. It is short so that the node
-	// is not delayed while the coordinators elect a leader.
+	// membershipTimeout is the timeout of the first call in which a node asks whether it has been
+	// revoked, after its polls start failing. The polls may be failing only because the
+	// coordinators are electing a leader, so the timeout is short to avoid delaying the node.
 	membershipTimeout = time.Second
-	// minimum poll interval if revoked or stranded (see PollFailure)
+	// ExcludedPollInterval is the minimum interval between polls of a node that has been revoked or
+	// cut off by a roster change (see PollFailure.IsStranded).
 	ExcludedPollInterval = time.Minute
 )
 
@@ -28,10 +30,11 @@ const (
 type reachability struct {
 	handshakes atomic.Int64 // number of TLS handshakes, including rejected ones
 
-	mu       sync.Mutex // guards the fields below
-	answered bool       // a poll has succeeded since the last time that all coordinators failed
-	// excluded is the reason why the coordinators reject the node: it was revoked, or its enrolment
-	// was lost in a restore.
+	mu sync.Mutex // guards the fields below
+	// answered is set when a poll succeeds, and cleared when a poll fails at every coordinator.
+	answered bool
+	// excluded is the reason why the coordinators reject the node, or nil. Either the node was
+	// revoked, or the federation was restored from a backup made before the node enrolled.
 	excluded error
 	lastErr  error // error of the last poll that failed at all coordinators
 	backoff  Backoff
@@ -43,8 +46,9 @@ func (c *reachability) recordSuccess() {
 	c.answered, c.excluded, c.lastErr, c.backoff = true, nil, nil, Backoff{}
 }
 
-// recordFailure records that a poll failed at all coordinators. It returns the timeout for a
-// membership check, or 0 if no check is due.
+// recordFailure records that a poll failed at all coordinators. If it is time for the node to ask
+// whether it has been revoked, recordFailure returns the timeout for that call. Otherwise it
+// returns 0.
 func (c *reachability) recordFailure(why error) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,8 +75,8 @@ func (c *reachability) hasFailed() bool {
 	return c.lastErr != nil
 }
 
-// resetBackoff makes the node check its membership immediately after the next failure. It is called
-// when the coordinators change.
+// resetBackoff is called when the coordinators change. After the next failed poll, the node then
+// asks without delay whether it has been revoked.
 func (c *reachability) resetBackoff() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,10 +121,10 @@ func (c *reachability) check() error {
 		"node with --join-file and a new token", c.lastErr)
 }
 
-// handleUnreachable records that a poll failed at all coordinators. It then asks whether the node
-// is still a member, because a failed handshake does not reveal that. A node that is revoked or
-// stranded (see PollFailure.IsStranded) waits before it polls again, because each try costs a
-// handshake with every coordinator.
+// handleUnreachable records that a poll failed at all coordinators. A failed TLS handshake does not
+// show whether the node has been revoked, so the node then asks about that in a separate call. If
+// the node is revoked or cut off by a roster change (see PollFailure.IsStranded), it waits before
+// it polls again, because each try costs a handshake with every coordinator.
 func (c *Client) handleUnreachable(ctx context.Context, why error) {
 	if timeout := c.reachability.recordFailure(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()
@@ -136,13 +140,15 @@ func (c *Client) handleUnreachable(ctx context.Context, why error) {
 		c.OnPollFailure.Revoked()
 	}
 	if revoked || c.OnPollFailure.IsStranded != nil && c.OnPollFailure.IsStranded() {
-		_ = pause.For(ctx, ExcludedPollInterval) // the caller checks ctx
+		// If ctx is cancelled during the pause, the caller detects that.
+		_ = pause.For(ctx, ExcludedPollInterval)
 	}
 }
 
-// CheckExclusion asks all coordinators concurrently, without a client certificate, why they reject
-// the node. It returns nil if none gives a reason. A single report of revocation is sufficient,
-// because a revocation in the log is permanent.
+// CheckExclusion asks all coordinators concurrently whether the node has been revoked or its
+// enrolment was lost in a restore. It connects without a client certificate. It returns the
+// matching error, or nil if no coordinator reports either. One coordinator's report of a revocation
+// is sufficient, because a revocation in the log is permanent.
 func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout(timeout))
 	defer cancel()
@@ -150,7 +156,8 @@ func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why
 	req := &choirv1.MembershipRequest{Chain: chain,
 		Signature: seal.ProveMembership(c.id.Key, chain[0])}
 	ask := func(ctx context.Context, address string) *choirv1.MembershipReply {
-		reply, _ := c.membershipAt(ctx, address, req) // a failed call gives no reason
+		// If the call fails, reply is nil, which is treated as no report of exclusion.
+		reply, _ := c.membershipAt(ctx, address, req)
 		return reply
 	}
 	for reply := range InquireAll(ctx, c.Addresses(), ask) {

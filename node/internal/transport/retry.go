@@ -14,29 +14,37 @@ import (
 const (
 	MinBackoff        = 50 * time.Millisecond
 	MaxInitialBackoff = 2 * time.Second // cap on the backoff at the start of an outage
-	// Later in an outage, the backoff is an eighth of the outage's duration so far, and is normally
-	// capped at outageBackoff. If the failed calls cause traffic, as rejected handshakes do, the
-	// cap rises with that traffic, up to refusedBackoff.
+	// Later in an outage, the delay between retries grows to an eighth of the outage's duration so
+	// far. The delay is normally capped at outageBackoff. Some failures, such as rejected TLS
+	// handshakes, still transfer data. To limit that traffic, the cap rises with the bytes
+	// transferred, up to refusedBackoff.
 	outageBackoff  = 30 * time.Second
 	refusedBackoff = time.Hour
-	backoffPerByte = 100 * time.Millisecond // limits retry traffic to 0.9 MB a day
+	// backoffPerByte is the retry delay allowed for each byte that the failed calls transferred. It
+	// limits retry traffic to 0.9 MB a day.
+	backoffPerByte = 100 * time.Millisecond
 )
 
 // route holds the retry state of a call: the preferred coordinator and the backoff.
 type route struct {
-	first    string // address to try first, because it has received part of the transfer; may be empty
-	advanced bool   // set by the call when a transfer gets further than before
-	// failed is called after each failure. all is true once every coordinator has failed. It may be
-	// nil.
+	// first is the address of the coordinator that has already received part of an upload, which is
+	// tried first. It is empty if there is none.
+	first string
+	// advanced is set when a transfer gets further than on any earlier try. Such progress resets
+	// the backoff.
+	advanced bool
+	// failed, if not nil, is called after each failed call. Its all argument is true once the call
+	// has failed at every coordinator.
 	failed func(err error, all bool)
 
 	since time.Time     // start of the outage; zero if there is none
 	wait  time.Duration // the next backoff delay
 }
 
-// errGoBack interrupts an upload that has failed over to another coordinator. That coordinator's
-// response shows that the network works, so the upload should return to route.first, which already
-// has part of the data.
+// errGoBack sends an upload back to the coordinator that already has part of its data
+// (route.first). It is returned when the upload has failed over to a second coordinator and that
+// coordinator responds. The response shows that the network works again, so the first coordinator
+// is worth another try.
 var errGoBack = errors.New("another coordinator has already received part of the upload")
 
 // retry calls f for each coordinator in turn until f succeeds, f fails permanently or ctx is done.
@@ -53,7 +61,8 @@ func (c *Client) retry(ctx context.Context, r *route, f func(context.Context, *l
 		if err == nil || ctx.Err() != nil || IsPermanent(err) {
 			return err
 		}
-		if r.since.IsZero() { // warn only once per outage
+		// This is the first failure of the outage. Log a warning now, but not on later retries.
+		if r.since.IsZero() {
 			c.log.Warn("calls to all coordinators failed; retrying", "error", err)
 		}
 		if r.since.IsZero() || r.advanced {
@@ -104,7 +113,8 @@ func (c *Client) tryEach(
 	}
 }
 
-// next returns the best address that has not been tried, or "" if there is none.
+// next returns the most preferred coordinator address that is not in tried, or "" if all have been
+// tried.
 func (c *Client) next(r *route, tried map[string]bool) string {
 	left := slices.DeleteFunc(c.Addresses(), func(address string) bool { return tried[address] })
 	if slices.Contains(left, r.first) {

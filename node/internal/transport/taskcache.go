@@ -11,23 +11,24 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// taskCache caches parts of recent tasks, so that coordinators can omit them from later tasks. A
-// task that is completed from the cache is validated like any other. Both lists are ordered oldest
-// first.
+// taskCache holds parts of recent tasks, such as their job specifications, so that coordinators can
+// omit those parts from later tasks. The node fills in the omitted parts and then validates the
+// task like any other. The parts and models lists are ordered oldest first.
 type taskCache struct {
 	parts  []part
 	models []jobModel
 }
 
-// part is one part of a task, as returned by rpc.Parts, with its digest.
+// part is a group of task fields that a coordinator may omit if the node has cached them (see
+// rpc.Parts). The digest identifies the part in polls.
 type part struct {
 	digest []byte
 	task   *choirv1.Task
 }
 
-// jobModel identifies the model of a job's last training task. Polls report this model, so that the
-// coordinator can inline a diff from it in the next task. If the node never actually fetched the
-// model, that diff is wasted.
+// jobModel holds the id of the model in a job's last training task. The node lists this id in its
+// polls, so that the coordinator can embed a diff from that model in the next task. The node may
+// never have downloaded the model, in which case it cannot use the diff.
 type jobModel struct {
 	job string
 	id  []byte
@@ -43,7 +44,8 @@ func (k *taskCache) addToPoll(req *choirv1.PollRequest) {
 	}
 }
 
-// complete fills in the parts that a response's task omits, and caches the parts that it includes.
+// complete restores the fields that the coordinator omitted from the reply's task, using the cache.
+// It also caches the fields that the coordinator did send, so that later tasks can omit them.
 func (k *taskCache) complete(reply *choirv1.PollReply) error {
 	t := reply.Task
 	received := rpc.Parts(t)
@@ -74,12 +76,12 @@ func (k *taskCache) add(p part) {
 	k.parts = append(others[max(0, len(others)-rpc.MaxKnown+1):], p)
 }
 
-// inlineModel holds the model that was included in the last task's response. If base is set, data
-// is a diff from the model with that id.
+// inlineModel holds a model that the coordinator embedded in the poll reply with the last task. If
+// base is set, data is not the whole model but a diff from the model with id base.
 type inlineModel struct{ id, base, data []byte }
 
-// completeTask fills in the omitted parts of a response's task, and saves any inlined model for
-// Fetch.
+// completeTask restores the cached fields that the coordinator omitted from the reply's task. If a
+// model is embedded in the reply, completeTask keeps it so that Fetch need not download it.
 func (c *Client) completeTask(reply *choirv1.PollReply) error {
 	c.supportsPipelining = reply.TakesOnward
 	if c.plainPolls {
@@ -92,8 +94,8 @@ func (c *Client) completeTask(reply *choirv1.PollReply) error {
 	return c.tasks.complete(reply)
 }
 
-// takeInlined returns the data for a download if it was inlined in the last task, and nil
-// otherwise.
+// takeInlined returns the data that d requests if the coordinator embedded that data in the poll
+// reply with the last task. Otherwise it returns nil.
 func (c *Client) takeInlined(d *Download) []byte {
 	e := c.inlined.Load()
 	if e == nil || !bytes.Equal(e.id, d.ID) || !bytes.Equal(e.base, d.Base) ||
@@ -103,14 +105,15 @@ func (c *Client) takeInlined(d *Download) []byte {
 	return e.data
 }
 
-// signer caches the certificate chain of a coordinator's last receipt.
+// signer caches the certificate chain from a coordinator's last receipt, so that the coordinator
+// can omit the chain from later receipts.
 type signer struct {
 	digest []byte
 	chain  [][]byte
 }
 
-// complete fills in a receipt's certificate chain if it was omitted, and returns the receipt's
-// signer.
+// complete adds the cached certificate chain to a receipt from which the coordinator omitted it. It
+// returns the chain to cache for the next receipt.
 func (s signer) complete(r *choirv1.Receipt) *signer {
 	if len(r.Chain) > 0 {
 		return &signer{rpc.ChainDigest(r.Chain), r.Chain}

@@ -16,19 +16,26 @@ import (
 
 // Timeouts after which an upload fails over to another coordinator, on a fast connection.
 const (
-	AckTimeout  = 2 * time.Second  // time allowed for the acknowledgement of a chunk
-	WaitTimeout = 10 * time.Second // for the outcome, after the last chunk or a "wait" response
+	AckTimeout = 2 * time.Second // time allowed for the acknowledgement of a chunk
+	// WaitTimeout is the time allowed for a receipt or refusal once the last chunk is acknowledged.
+	// It restarts whenever the coordinator asks the node to keep waiting.
+	WaitTimeout = 10 * time.Second
 )
 
 // Names of an upload's files in the task's transfer directory.
 const (
 	envelopeFile = "envelope"
-	holderFile   = "holder" // identifies the envelope and the coordinator that has received part of it
+	// holderFile records the digests of a saved upload and the address of the coordinator that has
+	// received part of it, so that the upload can resume there after a restart.
+	holderFile = "holder"
 )
 
-// Upload is the state of the upload of an encrypted update. An interrupted upload resumes at the
-// coordinator that has received its first part. It can resume only with the same ciphertext, which
-// is identified by its digest. Set the exported fields and then call Seal.
+// Upload is the state of the upload of an encrypted update. Set the exported fields and then call
+// Seal.
+//
+// An interrupted upload resumes at the coordinator that has already received part of it. This works
+// only if the node sends exactly the same ciphertext, so the upload is identified by the
+// ciphertext's digest.
 type Upload struct {
 	Key      *choirv1.RoundKey
 	Update   [32]byte // digest of the payload; Seal sets it
@@ -41,10 +48,16 @@ type Upload struct {
 	digest   [32]byte // digest of the envelope
 	route    route
 	began    time.Time
-	sent     bool              // a coordinator may have received part of the envelope
-	acked    map[string]uint64 // acknowledged bytes, by coordinator address
-	saved    string            // address recorded in holderFile; empty if the envelope is not on disk
-	wentBack bool              // errGoBack was returned since the last progress
+	// sent is true once sending has started, so that a coordinator may already have part of the
+	// envelope.
+	sent  bool
+	acked map[string]uint64 // acknowledged bytes, by coordinator address
+	// saved is the coordinator address that was saved to disk with the envelope. It is empty if the
+	// upload has not been saved.
+	saved string
+	// wentBack is true if the upload has already been sent back to its first coordinator (see
+	// errGoBack) and has made no progress since.
+	wentBack bool
 }
 
 // Seal signs and encrypts the payload into an envelope. If the node started to send the same
@@ -66,7 +79,8 @@ func (u *Upload) Seal(payload []byte, key ed25519.PrivateKey) (err error) {
 
 func (u *Upload) fingerprint() string { return fmt.Sprintf("%x %x %q ", u.Update, u.digest, u.To) }
 
-// acknowledged records how many bytes a coordinator has received, and saves a slow upload to disk.
+// acknowledged records how many bytes of the upload a coordinator has received. If the upload is
+// slow, it also saves the upload to disk, so that it can resume after a restart.
 func (u *Upload) acknowledged(address string, bytes uint64) {
 	size := uint64(len(u.envelope))
 	u.Progress(bytes, size)
@@ -120,8 +134,9 @@ type uploadStream struct {
 	size, next, arrived uint64 // bytes in the envelope, bytes sent and bytes acknowledged
 }
 
-// run sends chunks as acknowledgements open the window, and returns the outcome. Send errors are
-// reported by the next Recv.
+// run sends the envelope in chunks, limiting the unacknowledged bytes to the congestion window. It
+// returns the coordinator's receipt or refusal. It ignores errors from Send, because gRPC reports
+// them again in the next Recv.
 func (s *uploadStream) run() (*choirv1.Outcome, error) {
 	asking := s.sent && s.Resumes
 	_ = s.stream.Send(&choirv1.UploadRequest{Body: &choirv1.UploadRequest_Header{
@@ -172,7 +187,8 @@ func (s *uploadStream) resumeAt(offset uint64, asked bool) error {
 	return nil
 }
 
-// advance handles an acknowledgement.
+// advance handles a coordinator's acknowledgement that it has received the given total number of
+// bytes of the upload.
 func (s *uploadStream) advance(arrived uint64) error {
 	if arrived > s.next {
 		return fmt.Errorf("the coordinator acknowledged %d bytes, but only %d were sent", arrived, s.next)
@@ -187,7 +203,8 @@ func (s *uploadStream) advance(arrived uint64) error {
 	return nil
 }
 
-// fill sends chunks until the window is full.
+// fill sends chunks until the unacknowledged bytes reach the congestion window or the whole
+// envelope has been sent.
 func (s *uploadStream) fill() {
 	for window, chunk := s.window.size(); s.next < s.size && s.next-s.arrived < window; {
 		end := min(s.next+chunk, s.size)
@@ -202,7 +219,8 @@ func (s *uploadStream) fill() {
 	}
 }
 
-// Close frees the envelope. This is safe because gRPC holds only copies of its chunks.
+// Close releases the buffer of the encrypted update for reuse. This is safe because gRPC copies
+// each chunk that it sends, and keeps no reference to the buffer.
 func (u *Upload) Close() {
 	memory.Reuse(u.envelope)
 	u.envelope = nil

@@ -13,24 +13,30 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// forever is the probeFor value that enables probing for a call's whole duration.
+// forever is passed to link.call as the probeFor argument to allow liveness probes for the whole
+// duration of the call.
 const forever = time.Duration(math.MaxInt64)
 
 // watchdog cancels a call if its coordinator stops responding or the call makes no progress.
 type watchdog struct {
-	link     *link
-	began    time.Time
-	probeFor time.Duration // how long after the call starts a quiet coordinator is still probed
+	link  *link
+	began time.Time
+	// probeFor is the period, from the start of the call, during which the node sends liveness
+	// probes if the coordinator sends no data.
+	probeFor time.Duration
 
-	mu       sync.Mutex    // guards the fields below
-	since    time.Time     // time of the last progress
-	timeout  time.Duration // time allowed between progress reports, on a fast connection
-	received int64         // bytes that the link had received at the last progress
-	stalled  string        // error message to use on timeout
+	mu    sync.Mutex // guards the fields below
+	since time.Time  // time of the last progress
+	// timeout is how long the call may go without progress on a fast connection.
+	timeout time.Duration
+	// received is the link's count of received bytes at the time when the call last made progress.
+	received int64
+	stalled  string // error message to use on timeout
 }
 
-// call runs f under a watchdog. The within argument is the timeout: f must return or report
-// progress before it expires.
+// call runs f, and cancels it if the coordinator stops responding or f makes no progress. Before
+// the timeout (within) expires, f must either return or report progress with watchdog.expect.
+// Liveness probes are sent only during the first probeFor of the call.
 func (l *link) call(
 	ctx context.Context, within, probeFor time.Duration, f func(context.Context, *watchdog) error,
 ) error {
@@ -70,7 +76,10 @@ func (w *watchdog) run(ctx context.Context) error {
 		if silent && len(w.link.client.Addresses()) > 1 {
 			return errSilent
 		}
-		if !silent { // with no other coordinator, wait until the probe succeeds or closes the link
+		// If the coordinator is silent here, it is the only one, so the call cannot fail over. Skip
+		// the progress timeout in that case, and wait until the liveness probe succeeds or closes
+		// the connection.
+		if !silent {
 			left, err := w.checkProgress()
 			if err != nil {
 				return err
@@ -83,8 +92,8 @@ func (w *watchdog) run(ctx context.Context) error {
 	}
 }
 
-// checkSilence probes a coordinator that has stopped sending. It returns when to check again, and
-// whether the probe has gone without a response for too long.
+// checkSilence sends a liveness probe if the coordinator has sent no data for a while. It returns
+// the delay until the next check, and reports whether the probe has timed out.
 func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	line, age := &w.link.client.path, time.Since(w.began)
 	if age >= w.probeFor {
@@ -93,7 +102,8 @@ func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	all, probed, probing := w.link.silence()
 	if !probing {
 		if left := line.quietTimeout() - min(all, age); left > 0 {
-			// check again soon, since new measurements may shorten the timeout
+			// It is too early for a liveness probe. Check again within quietTimeout, because new
+			// network measurements may make the probe due sooner.
 			return min(left, quietTimeout), false
 		}
 		w.link.probe()
@@ -105,9 +115,10 @@ func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 	return quietTimeout, true
 }
 
-// checkProgress returns the time left until the call times out. Incoming data on the link counts as
-// progress, since the response may be large or queued behind a download. The small amount that
-// handshakes and probes could cause does not count.
+// checkProgress returns the time left until the call times out, or an error if it has timed out.
+// Data that arrives on the connection extends the timeout, since the response may be large or
+// queued behind a download. A small amount of data does not extend it, because that could come from
+// handshakes and liveness probes alone.
 func (w *watchdog) checkProgress() (left time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

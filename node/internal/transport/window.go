@@ -3,13 +3,19 @@ package transport
 import "time"
 
 const (
-	initialWindow = 8 << 10 // bytes; one second at 64 kbit/s
-	maxWindow     = 1 << 20 // a coordinator's limit on in-flight bytes per stream
-	minChunk      = 4 << 10
-	queueTime     = 200 * time.Millisecond // queueing delay that an upload may add to the round trip
+	// initialWindow is the number of bytes that an upload may send before the first
+	// acknowledgement. It takes one second at 64 kbit/s.
+	initialWindow = 8 << 10
+	// maxWindow is the maximum number of unacknowledged bytes in an upload. It equals a
+	// coordinator's limit for one stream.
+	maxWindow = 1 << 20
+	minChunk  = 4 << 10
+	// queueTime is how much an upload may increase the round-trip time by filling network queues.
+	queueTime = 200 * time.Millisecond
 
-	// An upload inherits the previous upload's window, subject to these limits on size and age.
-	// They bound the data that is queued if the connection has become slower in the meantime.
+	// An upload starts with the congestion window that the previous upload reached, but with at
+	// most maxInherited bytes and only within maxInheritedAge. These limits bound the data that is
+	// queued if the connection has become slower since then.
 	maxInherited    = 56 << 10
 	maxInheritedAge = time.Minute
 )
@@ -24,12 +30,14 @@ type window struct {
 	recent    []ack
 	bytes     uint64 // sum of the bytes acknowledged in w.recent
 	all       uint64
-	inherited uint64 // the previous upload's window, used until enough acknowledgements arrive
+	// inherited is the congestion window of the previous upload. It is used until this upload has
+	// received enough acknowledgements to measure its own.
+	inherited uint64
 }
 
-// takeWindow returns the initial window for an upload, which inherits the size that the previous
-// upload saved. It clears the saved size, so that the next upload inherits nothing if this one
-// fails.
+// takeWindow returns the initial congestion window for an upload, based on the size that the
+// previous upload reached. It clears the saved size, so that the next upload starts from the
+// default if this one fails.
 func (l *netPath) takeWindow() (w window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,7 +48,8 @@ func (l *netPath) takeWindow() (w window) {
 	return w
 }
 
-// saveWindow saves the window of a successful upload for the next upload.
+// saveWindow saves the congestion window of a successful upload as the starting size for the next
+// upload.
 func (l *netPath) saveWindow(w *window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -52,7 +61,8 @@ type ack struct {
 	bytes uint64
 }
 
-// size returns the window and the size of a chunk, in bytes.
+// size returns the maximum number of unacknowledged bytes (the window) and the number of bytes to
+// send in each chunk.
 func (w *window) size() (window, chunk uint64) {
 	if w.began.IsZero() {
 		w.began = time.Now()
@@ -61,7 +71,8 @@ func (w *window) size() (window, chunk uint64) {
 	return window, max(window/8, minChunk)
 }
 
-// acknowledged records newly acknowledged bytes and updates the measurements in l.
+// acknowledged adjusts the congestion window after the coordinator has acknowledged more bytes. It
+// also updates the measured round-trip time and upload speed in l.
 func (w *window) acknowledged(bytes uint64, l *netPath) {
 	now := time.Now()
 	if w.all == 0 {

@@ -6,11 +6,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// On a slow connection that is busy with an upload, each call takes seconds. To save a call, the
-// consistency proof for a release is requested and delivered together with the release.
+// Before a node installs a release, it needs a consistency proof, which shows that the audit log
+// extends the log that the node has already seen. The code in this file lets the node fetch that
+// proof in the same call as the release. This saves a call, which can take seconds on a slow
+// connection that is busy with an upload.
 
-// Request returns the proof request to include when fetching a release. It returns nil if the node
-// has no log head yet.
+// Request returns the request for an audit log consistency proof that the node includes when it
+// fetches a release. It returns nil if the node has no log head yet.
 func (w *Witness) Request() *choirv1.ProveHeadRequest {
 	kept := w.kept.Load()
 	if kept == nil {
@@ -27,16 +29,18 @@ type inlineProof struct {
 	reply *choirv1.ProveHeadReply
 }
 
-// WithReply returns a context that carries a proof request (from Request) and the coordinator's
-// reply to it. Admit tries that reply before it calls a coordinator. Both req and reply may be nil.
+// WithReply returns a context that carries a consistency proof which was delivered with a release.
+// The req argument is the result of Request, and reply is the coordinator's reply to it; both may
+// be nil. When Admit is given this context, it tries that proof before it calls a coordinator.
 func WithReply(
 	ctx context.Context, req *choirv1.ProveHeadRequest, reply *choirv1.ProveHeadReply,
 ) context.Context {
 	return context.WithValue(ctx, inlineProofKey{}, inlineProof{req, reply})
 }
 
-// proveHead first offers the reply stored in ctx to the take callback, if that reply is for the
-// same log head. If there is no such reply or the callback rejects it, proveHead calls ProveHead.
+// proveHead obtains a consistency proof and passes it to the take callback. It first tries the
+// proof that WithReply stored in ctx, provided that it was requested for the same log head. If
+// there is no such proof or the callback rejects it, proveHead requests one from the coordinators.
 func (w *Witness) proveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {

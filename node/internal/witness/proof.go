@@ -11,9 +11,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Verify verifies an inclusion proof and returns its audit record. A majority of the node's roster
-// must have signed the proof's log head, and that head must be consistent with the history that the
-// node has seen.
+// Verify checks a proof that a record is included in the audit log, and returns that record. A
+// majority of the coordinators in the node's roster must have signed the proof's log head. The head
+// must also be consistent with the heads that the node has seen before.
 func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error) {
 	p, err := audit.DecodeProof(proof)
 	if err != nil {
@@ -45,17 +45,19 @@ func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error
 	return record, nil
 }
 
-// provenRecall verifies a proof that a revoked node received, and returns the recall order in it.
-// It returns nil if the proof is invalid or is for another kind of record.
+// provenRecall lets a revoked node verify that a recall order is in the audit log. It returns the
+// order, or nil if the proof is invalid or is for another kind of record.
 //
-// A revoked node must still delete recalled models, but receives neither consistency proofs nor new
-// rosters. The keys in its roster may therefore be certified by an earlier root certificate, so all
-// known roots are tried.
+// A revoked node must still delete recalled models, but it receives neither consistency proofs nor
+// new rosters. Its roster may therefore be old, with keys that an earlier root certificate
+// certified. For this reason, all known root certificates are tried.
 func provenRecall(
 	p audit.Proof, roster audit.Roster, roots seal.Lineage, now time.Time,
 ) *audit.Order {
 	for _, root := range slices.Backward(roots.Roots()) {
-		record, _ := p.Verify(roster, root, now) // the caller reports why a proof is invalid
+		// The error can be ignored. If no root certificate verifies the proof, the caller verifies
+		// it again and reports the error.
+		record, _ := p.Verify(roster, root, now)
 		if o, ok := record.(*audit.Order); ok && o.Action == audit.OrderRecall {
 			return o
 		}

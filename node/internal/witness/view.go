@@ -22,7 +22,8 @@ var (
 		"since protocol version 3; upgrade the coordinator")
 )
 
-// view is a working copy of the stored log heads, to which a coordinator's reply is applied.
+// view is a temporary copy of the audit log heads that the node has stored. The witness modifies
+// the copy as it processes a coordinator's reply, and then saves it.
 type view struct {
 	audit.KeptHeads
 	w *Witness
@@ -30,8 +31,8 @@ type view struct {
 
 func (v *view) isEmpty() bool { return v.Newest.Head.Size == 0 }
 
-// restore returns the sequence number of the federation's last restore from a backup, as of the
-// newest log head.
+// restore returns the sequence number of the federation's last restore from a backup, according to
+// the newest stored log head. It returns 0 if there has been no restore.
 func (v *view) restore() uint64 { return audit.RestoreBefore(v.Newest.Roster.Version) }
 
 // advance makes k the newest log head.
@@ -41,8 +42,9 @@ func (v *view) advance(k audit.KeptHead) {
 	}
 }
 
-// acceptUnproved accepts a log head without a consistency proof, from coordinators that may be too
-// old to provide one. It fails once proofs are required or a fork has been seen.
+// acceptUnproved accepts a log head from a coordinator that may be too old to provide a consistency
+// proof. It returns an error instead if the node knows that the coordinators support such proofs,
+// or if it has seen a fork.
 func (v *view) acceptUnproved(k audit.KeptHead) error {
 	if v.Proves || len(v.Fork) > 0 {
 		return errNoProofs
@@ -53,8 +55,9 @@ func (v *view) acceptUnproved(k audit.KeptHead) error {
 	return nil
 }
 
-// accept verifies the log head in a reply and makes it the newest head. If the offered argument is
-// not nil, the reply's head must also extend that head.
+// accept verifies the log head in a coordinator's reply and stores it as the newest head. The
+// offered argument, if not nil, is another head that the caller wants to check. The log in the
+// reply must then be a continuation of the log under that head too.
 func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) error {
 	h, err := audit.DecodeHead(reply.Head)
 	if err != nil {
@@ -82,8 +85,9 @@ func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) er
 	return err
 }
 
-// checkSuccessor returns an error unless the given head (next) extends the newest log head or
-// follows a valid restore from a backup.
+// checkSuccessor checks that the log head next may replace the node's newest stored head. Either
+// its log must be a continuation of the stored head's log, or the reply must prove that the
+// federation was restored from a backup.
 func (v *view) checkSuccessor(next audit.KeptHead, reply *choirv1.ProveHeadReply) error {
 	err := extends(next.Head, v.Newest.Head, reply)
 	r := v.justifyingRestore(next, reply)
@@ -111,18 +115,22 @@ func (v *view) recordFork(known, other audit.KeptHead) {
 	}
 }
 
-// justifyingRestore returns the restore record in a reply if that record permits the log to restart
-// from a backup, and nil otherwise. There are three conditions:
+// justifyingRestore checks whether a reply proves that the federation was restored from a backup,
+// which allows the audit log to lose records. It returns the reply's restore record if all of the
+// following hold, and nil otherwise:
 //
 //   - The record is signed with the federation's root key.
 //   - The restore happened after the newest stored head and before the new head (next).
 //   - The new head extends the backup's log.
 //
-// The roster version alone is not sufficient evidence, because the coordinators choose it.
+// A roster's version also indicates a restore, but is not sufficient evidence, because the
+// coordinators choose it.
 func (v *view) justifyingRestore(
 	next audit.KeptHead, reply *choirv1.ProveHeadReply,
 ) *audit.Restored {
-	record, _ := audit.Decode(reply.Restored) // most replies have none
+	// Most replies contain no restore record. Decoding then fails, and the type assertion below
+	// handles that.
+	record, _ := audit.Decode(reply.Restored)
 	r, ok := record.(*audit.Restored)
 	if !ok || r.Number <= v.restore() || r.Number > audit.RestoreBefore(next.Roster.Version) ||
 		extends(next.Head, audit.Head{Size: r.Records, Root: r.Root}, reply) != nil {
@@ -133,7 +141,9 @@ func (v *view) justifyingRestore(
 			return r
 		}
 		if seal.Fingerprint(root.Raw) == v.Root {
-			break // do not trust roots that were replaced before the newest head
+			// This root certificate was current when the newest head was stored. The remaining ones
+			// had already been replaced by then, so they are not trusted.
+			break
 		}
 	}
 	return nil
@@ -146,7 +156,9 @@ func extends(h, older audit.Head, reply *choirv1.ProveHeadReply) error {
 		return fmt.Errorf("%w: %d records instead of %d", errBehind, h.Size, older.Size)
 	}
 	p, err := prefixOf(reply, older.Size)
-	if h.Size == older.Size { // equal sizes need no proof: compare the signed roots
+	// Logs of the same size need no consistency proof. It is enough to compare their signed root
+	// hashes.
+	if h.Size == older.Size {
 		p, err = audit.Prefix{Size: h.Size, Root: h.Root}, nil
 	}
 	if err == nil {

@@ -30,8 +30,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// File is the name of the file in a node's directory that holds the log heads. It is not encrypted,
-// because it is evidence for others and contains no secrets.
+// File is the name of the file in a node's directory that holds the audit log heads. It is not
+// encrypted, because it contains no secrets and other people may need it as evidence of a fork.
 const File = "heads"
 
 // refreshInterval is the minimum interval between requests for a newer log head. Each request costs
@@ -45,22 +45,29 @@ type Witness struct {
 	Now    func() time.Time
 	Roots  func() seal.Lineage
 	Roster func() (r audit.Roster, ok bool)
-	// ProveHead calls the coordinators one at a time until take accepts a reply. The reply is nil
-	// if a coordinator does not implement the call.
+	// ProveHead requests a log head and its consistency proofs from one coordinator after another,
+	// until the take callback accepts a reply by returning nil. The reply is nil if a coordinator
+	// does not implement the call.
 	ProveHead func(ctx context.Context, req *choirv1.ProveHeadRequest,
 		take func(*choirv1.ProveHeadReply) error) error
 
 	// IsRevoked reports whether the coordinators have revoked the node. Only Verify calls it.
 	IsRevoked func() bool
-	// Distrust, if not nil, returns an error if Verify must reject the given record because some of
-	// the node's files are damaged.
+	// Distrust, if not nil, is called by Verify with each record whose proof is valid. It returns
+	// an error if the node cannot safely accept the record because some of the node's own files are
+	// damaged.
 	Distrust func(audit.Record) *refusal.Error
 
-	file      sealedfile.Mirrored
-	lost      error                           // set by Open if neither copy of the file is intact
-	kept      atomic.Pointer[audit.KeptHeads] // nil before the first head; stored values are immutable
-	sem       chan struct{}                   // semaphore, held while kept is being replaced
-	announced chan []byte                     // buffers the head from the latest poll
+	file sealedfile.Mirrored
+	// lost is set by Open if the node had saved log heads but neither copy is intact; see Loss.
+	lost error
+	// kept holds the stored log heads, or nil if the node has none yet. The value is replaced as a
+	// whole and never modified in place.
+	kept atomic.Pointer[audit.KeptHeads]
+	// sem is a semaphore that allows only one update of the stored log heads at a time.
+	sem chan struct{}
+	// announced passes the log head in the latest poll reply from Notify to Run.
+	announced chan []byte
 }
 
 // Open loads the log heads that the node has saved in dir.
@@ -77,9 +84,10 @@ func (w *Witness) Open(dir string) error {
 	if !found {
 		return err
 	}
-	kept, _ := audit.DecodeKeptHeads(file) // cannot fail: Check has already decoded the file
-	// Ignore the saved heads if their root certificate is unknown: they date from before the node
-	// enrolled again.
+	// This cannot fail, because the Check callback above has already decoded the same data.
+	kept, _ := audit.DecodeKeptHeads(file)
+	// Use the saved log heads only if the node knows the root certificate under which they were
+	// stored. Otherwise they are left over from an earlier enrolment.
 	if _, ok := w.Roots().Find(kept.Root); ok {
 		w.kept.Store(&kept)
 	}
@@ -102,9 +110,9 @@ func Read(dir string) (audit.KeptHeads, error) {
 	return kept, nil
 }
 
-// Loss returns an error if the node has lost its stored log heads, and nil otherwise. The lost
-// heads may have been evidence of a fork, and without them the node would accept a head from any
-// history. The node therefore does not start from scratch until its owner intervenes.
+// Loss returns an error if the node has lost its stored audit log heads, and nil otherwise. The
+// lost heads may have been evidence of a fork. Without them, the node would also accept a head from
+// any history. The node therefore accepts no tasks or releases until its owner intervenes.
 func (w *Witness) Loss() *refusal.Error {
 	if w.lost == nil {
 		return nil
@@ -115,7 +123,8 @@ func (w *Witness) Loss() *refusal.Error {
 		w.lost, w.file.Paths()), reasons.LostHeads)
 }
 
-// Records returns the number of records under the newest log head, or 0 if there is no head.
+// Records returns the number of audit log records that the newest stored log head covers, or 0 if
+// the node has no head.
 func (w *Witness) Records() uint64 {
 	if kept := w.kept.Load(); kept != nil {
 		return kept.Newest.Head.Size
@@ -138,11 +147,12 @@ func (w *Witness) Fork() string {
 		kept.Fork[0].Head.Size, kept.Fork[1].Head.Size, w.file.Paths())
 }
 
-// Admit returns nil if a log head, such as the one in an inclusion proof, is signed by a majority
-// of the coordinators and is consistent with the history that the node has seen.
+// Admit returns nil if a log head is signed by a majority of the coordinators and is consistent
+// with the heads that the node has seen before.
 //
-// Set requireProof if the inclusion proof is for a record type that was introduced in protocol
-// version 3. Coordinators that write such records always support consistency proofs.
+// Old coordinators provide no consistency proofs, so Admit may accept a head without one unless
+// requireProof is set. Set it if the head comes with a type of record that was introduced in
+// protocol version 3. Coordinators that write such records always support consistency proofs.
 func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) error {
 	offered, err := w.verify(h)
 	if err != nil {
@@ -156,7 +166,10 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) er
 		}
 		req := &choirv1.ProveHeadRequest{Sizes: []uint64{v.Newest.Head.Size, h.Size},
 			Restore: v.restore()}
-		var verdict error // a final error: asking another coordinator cannot change it
+		// verdict is set if the head proves to belong to a different history. Asking another
+		// coordinator cannot change that result, so the callback stores the error here and returns
+		// nil.
+		var verdict error
 		err := w.proveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply == nil {
 				return v.acceptUnproved(offered)
@@ -171,8 +184,8 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) er
 	})
 }
 
-// Notify passes on the log head from a poll's reply. Only one coordinator has signed that head, so
-// it merely triggers a request for a verified one.
+// Notify passes the log head from a poll reply to Run. The head is not stored, because only one
+// coordinator has signed it. It only prompts Run to request a head that a majority has signed.
 func (w *Witness) Notify(head []byte) {
 	select {
 	case <-w.announced:
@@ -184,14 +197,18 @@ func (w *Witness) Notify(head []byte) {
 	}
 }
 
-// Run requests a newer log head whenever a poll announces one, until ctx is done. It makes at most
-// one request per refreshInterval, but requests a head immediately after a restore of the
-// federation.
+// Run keeps the stored log head up to date until ctx is done. When a poll reply announces a new
+// head, Run requests a verified one from the coordinators. It makes at most one request per
+// refreshInterval, unless the federation has just been restored from a backup.
 func (w *Witness) Run(ctx context.Context) {
 	var (
-		settled audit.Head // the last announced head that needs no further request
+		// settled is the last head from a poll reply that the stored head has caught up with.
+		// Announcing it again causes no request.
+		settled audit.Head
 		asked   time.Time
-		restore uint64 // the restore number at the last request
+		// restore is the sequence number of the federation's last restore from a backup, as of the
+		// last request.
+		restore uint64
 	)
 	for {
 		var announced []byte
@@ -223,7 +240,10 @@ func (w *Witness) refresh(ctx context.Context) error {
 		if !v.isEmpty() {
 			req.Sizes = []uint64{v.Newest.Head.Size}
 		}
-		var verdict error // a lagging coordinator (errBehind) does not count as a failed call
+		// verdict is the result of checking the last reply. A coordinator whose log is merely
+		// behind has not failed, so the callback returns nil in that case and the error is kept
+		// here.
+		var verdict error
 		err := w.ProveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply != nil {
 				verdict = v.accept(reply, nil)
@@ -264,11 +284,13 @@ func (w *Witness) update(ctx context.Context, f func(*view) error) error {
 		w.Log.Error("audit log fork detected; this node stops training and rejects the other history",
 			"error", w.Fork())
 	}
-	// Write errors are only logged, because a full disk must not block a recall. The head in memory
-	// protects the node until the next write.
-	if w.lost != nil { // do not overwrite the file: the next start must also detect the loss
+	// The stored heads were lost. Leave the damaged file as it is, so that the node detects the
+	// loss again after a restart.
+	if w.lost != nil {
 		return err
 	}
+	// A write error is only logged, because a full disk must not block a recall order. Until the
+	// next successful write, the node checks new log heads against the one in memory.
 	if err := w.file.Write(file); err != nil {
 		w.Log.Warn("failed to save the audit log head", "error", err)
 	}

@@ -15,28 +15,34 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxDeclines is the maximum number of declines that are queued for the next poll.
+// maxDeclines is the maximum number of declined tasks that are queued to be reported in the next
+// poll.
 const maxDeclines = 16
 
-// Decline declines a task because of an error (why). The decline is queued for the next poll. The
-// coordinators receive only the error's public reason, not its full text.
+// Decline declines a task because of an error (why), and queues a message about it for the next
+// poll. The error's full text stays on the node. The coordinators receive only a reason that is
+// safe to reveal.
 func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 	if ctx.Err() != nil {
-		return // the node is stopping and reports that separately
+		// The task was cancelled, for example because the node is stopping. A shutdown is reported
+		// to the coordinators separately.
+		return
 	}
 	d := declineFor(t.Key, why)
 	if _, unfit := errors.AsType[*refusal.Error](why); unfit {
 		w.rememberUnfit(t)
 	} else if errors.Is(why, model.ErrDiverged) && !t.Spec.IsPrivate() &&
-		!t.Spec.Declared.Masks.On { // safe: this job's update would have revealed more than this
+		!t.Spec.Declared.Masks.On {
+		// The job is neither private nor masked, so it is safe to report that training diverged.
+		// The update itself would have revealed more about the rows.
 		setReason(d, reasons.New(reasons.TrainingDiverged))
 	}
 	w.describeTrainerFailure(d, t.Spec, why)
 	w.queueDecline(d)
 }
 
-// declineFor returns a decline for an error (why). It carries only the error's public reason, not
-// its full text.
+// declineFor returns the message with which the node declines an attempt because of an error (why).
+// The message contains only a reason that is safe to reveal, not the error's full text.
 func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	d := &choirv1.Decline{Key: key}
 	public := reasons.New(reasons.TaskFailed)
@@ -60,7 +66,7 @@ func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 
 func setReason(d *choirv1.Decline, why *reasons.Reason) { d.Reason, d.Cause = reasonpb.Encode(why) }
 
-// queueDecline queues a decline for the next poll.
+// queueDecline queues the message about a declined task, to be sent with the next poll.
 func (w *Worker) queueDecline(d *choirv1.Decline) {
 	w.declined = append(w.declined[max(0, len(w.declined)-maxDeclines+1):], d)
 }

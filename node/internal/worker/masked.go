@@ -18,14 +18,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// errSecretsLost is the reason for declining an attempt whose session has ended or whose payload is
-// lost. Masking a second update with the same keys would reveal the difference between the two
-// updates.
+// errSecretsLost is the reason for declining a masked attempt if the node no longer has the
+// attempt's secrets or its masked payload. The node must not simply compute the update again.
+// Masking a second update with the same keys would reveal the difference between the two updates.
 var errSecretsLost = &masking.Refusal{Err: errors.New(
 	"the node no longer has its secrets for this attempt, for example after a restart")}
 
-// maskedPayload is the counterpart of Worker.payload for a masked round. It returns nil if a
-// masking session holds the update.
+// maskedPayload implements Worker.payload for a masked round. It returns nil if there is nothing to
+// upload now, for example because the update is still waiting in a secure aggregation session to be
+// masked.
 func (w *Worker) maskedPayload(
 	ctx context.Context, t training.Task, h fedavg.Header,
 ) ([]byte, error) {
@@ -34,7 +35,8 @@ func (w *Worker) maskedPayload(
 		return nil, err
 	}
 	if payload != nil {
-		// An unmasked payload can only have been left by an earlier job with the same name.
+		// If the stored payload decodes as an unmasked update, an earlier job with the same name
+		// must have left it. Do not send it in a masked round.
 		if _, err := fedavg.DecodePayload(payload); err == nil {
 			return nil, errSecretsLost
 		}
@@ -42,7 +44,8 @@ func (w *Worker) maskedPayload(
 	}
 	_, running := w.Sessions.Find(t.Key)
 	switch queued, sent := w.Sessions.NextUpload() == t.Task, w.Outbox.Journal.Has(t.Key); {
-	// the upload was already acknowledged, or has not been queued yet
+	// There is nothing to send now. Either a coordinator has already acknowledged the upload, or
+	// the secure aggregation session has not queued it yet.
 	case queued && sent, !queued && running:
 		return nil, nil
 	case t.Grouped || sent:
@@ -54,7 +57,8 @@ func (w *Worker) maskedPayload(
 	return nil, w.hold(ctx, t, h)
 }
 
-// hold computes the update for a masked round and passes it to a new masking session.
+// hold computes the update for a masked round and starts a secure aggregation session for it. The
+// session keeps the update in memory until it can be masked.
 func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) error {
 	s, err := w.Trainer.Check(t)
 	if err != nil {
@@ -80,7 +84,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
 			w.Trainer.Records.HasEvaluated(t.Job.Name, t.Model) {
-			clear(u.Evaluations) // a void round may have summed them; never add them to a second sum
+			// The node may already have contributed its evaluation of this model to a void round.
+			// An evaluation must never be part of two sums, so send an empty one.
+			clear(u.Evaluations)
 			work.Withheld = true
 		}
 		round := s.ForTask(t.Task).Round(t.Kind, t.Key.Round, len(t.Candidates))
@@ -109,8 +115,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 		if f := w.Observe.Holding; f != nil {
 			f(h.Job, h.Round, h.Attempt, (&fedavg.Payload{Header: h, Update: *u}).Encode())
 		}
-		// Let an erasure cancel the update, unless it is noised: dropping a noised update would
-		// reveal that the erased customer had rows.
+		// Give the session the rows from which the update was computed, so that erasing any rows
+		// cancels the update. Private jobs are exempt: their updates are noised, and dropping one
+		// would reveal that the erased customer had rows.
 		if rows := w.Trainer.Source(); rows != nil && !t.Spec.IsPrivate() {
 			work.Rows = rows
 		}
@@ -119,8 +126,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	})
 }
 
-// prepareForSets prepares the update of a job whose evaluations and statistics are summed over
-// fixed sets of nodes.
+// prepareForSets configures a masked round for a job that sums its evaluations and statistics over
+// fixed sets of nodes. It records whether the evaluations are summed separately from the rest of
+// the update, and whether this node has validation rows.
 func (w *Worker) prepareForSets(
 	t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work,
 ) {
@@ -132,8 +140,9 @@ func (w *Worker) prepareForSets(
 	}
 }
 
-// SessionEnded records how a masking session ended. It returns the decline to send to the
-// coordinators, or nil if none is needed.
+// SessionEnded records the result of an attempt's secure aggregation session. The why argument is
+// nil if the round's sum includes the node's update. If the node dropped out, SessionEnded returns
+// a message that declines the attempt, to be sent to the coordinators. Otherwise it returns nil.
 func (w *Worker) SessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	out, left := errors.AsType[*masking.ExcludedError](why)
 	switch {
@@ -157,8 +166,9 @@ func (w *Worker) SessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline
 	return declineFor(key, why)
 }
 
-// declineLost declines attempts for which the node has sent a masked update but no longer has a
-// session, so that coordinators do not wait for its remaining steps.
+// declineLost takes attempts in which the node has sent a masked update, and declines those whose
+// secure aggregation session no longer exists. The coordinators would otherwise wait for the node
+// to complete the remaining steps.
 func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	for _, key := range keys {
 		if _, ok := w.Sessions.Find(key); !ok {
@@ -167,9 +177,10 @@ func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// DeclineUnconfirmed is called after a poll. It handles the attempts whose masked updates were
-// unacknowledged at startup. If the poll returned no task (t is nil), it declines all of them.
-// Otherwise it discards the attempts of the task's job, because the task supersedes them.
+// DeclineUnconfirmed is called after each poll. It handles masked updates that the node sent before
+// it restarted, and for which it had no receipt or refusal at startup. If the poll returned no task
+// (t is nil), the node declines all of their attempts. Otherwise it stops tracking the attempts of
+// the task's job, because the new task supersedes them.
 func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	w.unconfirmed = slices.DeleteFunc(w.unconfirmed, func(key *choirv1.RoundKey) bool {
 		if t == nil {
@@ -185,12 +196,17 @@ func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 func (w *Worker) UploadInBackground(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
 		if proto.Equal(t.Key, task) {
-			break // leave it to the current task: ctx ends soon, and resuming would cost a round trip
+			// The update belongs to the current task, so let the task upload it. An upload started
+			// here would be interrupted when ctx ends shortly, and resuming it would cost a round
+			// trip.
+			break
 		}
 		err := w.uploadSpooled(ctx, t)
 		sent = true
 		if err != nil && ctx.Err() != nil {
-			break // the upload stays queued for the polling goroutine
+			// The upload was interrupted because ctx ended. It stays queued, and the polling
+			// goroutine sends it later.
+			break
 		}
 		w.Sessions.Uploaded(t)
 		if err != nil {
@@ -208,7 +224,8 @@ func (w *Worker) uploadSpooled(ctx context.Context, t *choirv1.Task) error {
 		return err
 	}
 	payload, err := w.Outbox.Spool.Get(h)
-	if payload != nil { // nil means that the attempt is over
+	// If the payload is no longer stored, the attempt is over and there is nothing to send.
+	if payload != nil {
 		_, err = w.send(ctx, training.NewTask(t), h, payload, to, func(uint64, uint64) {})
 	}
 	return err

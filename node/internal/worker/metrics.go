@@ -10,7 +10,7 @@ import (
 // Metrics holds the Prometheus metrics for a worker's tasks.
 type Metrics struct {
 	tasks   *prometheus.CounterVec // number of tasks, by kind and result
-	dropped prometheus.Counter     // masked rounds that the node dropped out of
+	dropped prometheus.Counter     // number of masked rounds that the node left before they finished
 }
 
 // NewMetrics creates the metrics and registers them with r.
@@ -34,7 +34,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// task counts a task by its result.
+// task increments the counter of tasks of the given kind. The result label is "done" if err is nil,
+// and "not_done" otherwise.
 func (m *Metrics) task(kind choirv1.RoundKind, err error) {
 	result := "done"
 	if err != nil {

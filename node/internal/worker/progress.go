@@ -17,13 +17,16 @@ const MaxDeclined = 100
 // Progress tracks the node's current activity and its declined tasks. The zero value is ready to
 // use. It is safe for concurrent use.
 type Progress struct {
-	mu          sync.Mutex // guards the fields below
-	activity    string
-	stage       choirv1.Stage
-	computing   choirv1.Stage // the stage to report between transfers
-	done, total uint64        // progress of the current transfer, in bytes
-	fetched     uint64        // bytes of the task's finished downloads
-	declined    []Declined
+	mu       sync.Mutex // guards the fields below
+	activity string
+	stage    choirv1.Stage
+	// computing is the progress stage to report while the task is neither downloading nor
+	// uploading.
+	computing   choirv1.Stage
+	done, total uint64 // progress of the current transfer, in bytes
+	// total size in bytes of the downloads that the current task has finished
+	fetched  uint64
+	declined []Declined
 }
 
 func (p *Progress) begin(t training.Task) (end func()) {
@@ -61,7 +64,7 @@ func (p *Progress) Downloading(done, total uint64) {
 	p.tracker(choirv1.Stage_STAGE_DOWNLOADING)(done, total)
 }
 
-// Computing records that a transfer has ended.
+// Computing records that a download or upload has ended and that the task is computing again.
 func (p *Progress) Computing() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,9 +74,10 @@ func (p *Progress) Computing() {
 	p.stage, p.done, p.total = p.computing, 0, 0
 }
 
-// Of returns the progress to report to the coordinators. It omits training steps, which would
-// reveal the number of rows. The bytes of a task's downloads are cumulative, so that many small
-// downloads do not look like a single stalled one.
+// Of returns the current task's progress, to be reported to the coordinators. It does not include
+// the number of training steps, which would reveal the number of rows. Downloaded bytes are added
+// up over all of the task's downloads, so that many small downloads do not look like a single
+// stalled one.
 func (p *Progress) Of(key *choirv1.RoundKey) *choirv1.Progress {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,14 +15,16 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxShared is the maximum number of shared errors that the node's status lists.
+// maxShared limits how many trainer failures the node's status lists as having had their output
+// sent to the coordinators.
 const maxShared = 8
 
 // ErrorSharing controls whether the last output lines of a failed trainer are sent to the
 // coordinators, and records the lines that were sent. The zero value sends none.
 type ErrorSharing struct {
-	Share   bool        // the node owner has set trainer.share_errors
-	Allowed func() bool // reports whether information about rows may currently leave the node
+	Share bool // Share is true if the node owner has set trainer.share_errors.
+	// Allowed reports whether the node may currently send information about its rows.
+	Allowed func() bool
 
 	mu   sync.Mutex // guards sent
 	sent []SharedError
@@ -37,9 +39,9 @@ type SharedError struct {
 	Lines   []string  `json:"lines"`
 }
 
-// describeTrainerFailure adds details to a decline if the error (why) is a trainer failure. The
-// rows may have caused the failure. If they are protected by the privacy policy or by a private or
-// masked job, the node therefore does not even report that the trainer failed.
+// describeTrainerFailure adds details to the message that declines a task, if the cause (why) is a
+// failure of the external trainer. Such a failure may have been caused by the node's rows. If the
+// rows are protected, the node therefore does not even report that the trainer failed.
 func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, why error) {
 	failure, ok := errors.AsType[*trainer.Error](why)
 	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.ProtectsRows() {
@@ -55,9 +57,10 @@ func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, 
 	}
 }
 
-// filter is called with the declines before each poll. It removes their trainer output unless
-// sharing is still allowed, since an officer may have set an epsilon cap while a decline was
-// queued.
+// filter is called before each poll with the queued messages about declined tasks. It removes the
+// trainer's output from them if the node may no longer send it. For example, a privacy officer may
+// have set an epsilon cap since a message was queued. Output that is still sent is recorded for the
+// node's status.
 func (l *ErrorSharing) filter(declined []*choirv1.Decline, now time.Time) {
 	for _, d := range declined {
 		switch {
@@ -77,7 +80,8 @@ func (l *ErrorSharing) filter(declined []*choirv1.Decline, now time.Time) {
 	}
 }
 
-// record records a shared error once, even if several polls repeat it.
+// record adds a trainer failure to the list of those whose output was sent. Each attempt is listed
+// only once, even if several polls send its output.
 func (l *ErrorSharing) record(e SharedError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +93,8 @@ func (l *ErrorSharing) record(e SharedError) {
 	l.sent = append(l.sent[max(0, len(l.sent)-maxShared+1):], e)
 }
 
-// Sent returns the most recently shared errors. It is safe for concurrent use.
+// Sent returns the most recent trainer failures whose output was sent to the coordinators. It is
+// safe for concurrent use.
 func (l *ErrorSharing) Sent() []SharedError {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,9 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SettleStrategyState commits or discards the tentative strategy state of each attempt that has
-// ended. If the node has not yet received a receipt or refusal for its update in that attempt, the
-// decision is postponed.
+// SettleStrategyState takes the attempts that a poll reply lists as ended. For each, it commits the
+// strategy state that the node saved with its update if the attempt succeeded, and discards that
+// state otherwise. The decision is postponed while the node has no receipt or refusal for the
+// update.
 func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 	for _, e := range ended {
 		k := w.Trainer.StrategyState.Unsettled(e.Key.GetJob())
@@ -23,7 +24,9 @@ func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 		}
 		payload, err := w.Outbox.Spool.Get(fedavg.Header{Job: k.Job, Round: k.Round, Attempt: k.Attempt})
 		switch {
-		case payload != nil || errors.Is(err, seal.ErrSealed): // Resume removes a damaged payload
+		// The payload is still stored, so the update has no receipt or refusal yet. Leave it to
+		// Outbox.Resume, which also removes the payload if it is damaged.
+		case payload != nil || errors.Is(err, seal.ErrSealed):
 			w.Outbox.HasUnacked, err = true, nil
 		case err != nil:
 			return err
@@ -52,7 +55,8 @@ func (w *Worker) awaitStrategyState(ctx context.Context, t *choirv1.Task) error 
 		}
 	}
 	if w.Trainer.StrategyState.Unsettled(t.Key.Job) == nil {
-		// The update was rejected and its state has been discarded.
+		// Resume found that the previous update was rejected, and discarded the strategy state
+		// saved with it. The new task can start.
 		return nil
 	}
 	return fmt.Errorf("the strategy cannot continue until the node learns whether its update in "+

@@ -17,17 +17,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// ErrRoundOver is the context cause with which the caller cancels a task whose attempt no longer
-// accepts updates.
+// ErrRoundOver means that a task's attempt no longer accepts updates. The caller of Do passes it as
+// the cause when it cancels the task's context.
 var ErrRoundOver = errors.New("the round ended before this node finished")
 
 // Do runs a task and reports whether it succeeded. Afterwards it requests the outcomes of any
-// earlier updates that are still unacknowledged.
+// earlier updates that have no receipt or refusal yet.
 //
 // The sending callback, which may be nil, lets the caller send the next poll together with the
 // update. Do calls it just before it uploads an unmasked update. Its argument holds the fields that
-// AddToPoll would set once that update has been counted. Do skips the callback if there are
-// declines or unsuitable jobs to report.
+// AddToPoll would set once a coordinator has accepted that update. Do skips the callback if the
+// next poll has to report declined tasks or unsuitable jobs.
 func (w *Worker) Do(
 	ctx context.Context, arrived *choirv1.Task, sending func(*choirv1.PollRequest),
 ) bool {
@@ -46,12 +46,15 @@ func (w *Worker) Do(
 	over := errors.Is(context.Cause(ctx), ErrRoundOver)
 	switch {
 	case err != nil && over:
-		err = ErrRoundOver // keep the download, since the next attempt may need the same model
+		// The round ended before the task finished. Keep the task's downloaded files, since the
+		// next attempt may need the same model.
+		err = ErrRoundOver
 	case err != nil && ctx.Err() != nil && len(disk.Files()) > 0:
 		w.interrupted = w.Progress.Of(t.Key)
 	case err != nil && ctx.Err() != nil:
-		// The node is stopping. If the update is already in the spool, the node sends it after the
-		// restart, provided that the attempt is still open.
+		// The node is stopping, so it declines the task. If the update has already been computed
+		// and saved to disk, the node still sends it after the restart, provided that the attempt
+		// is still open.
 		w.queueDecline(declineFor(t.Key, refusal.Public(reasons.Stopped)))
 	case err == nil:
 		disk.KeepOnly()
@@ -62,7 +65,9 @@ func (w *Worker) Do(
 	if err == nil && w.Outbox.HasUnacked && !over {
 		err = w.Outbox.Resume(ctx)
 	}
-	if !t.Grouped { // do not count a masked task twice, for its training and for its upload
+	// A masked task passes through Do twice, first to train and then to upload (with Grouped set).
+	// Count it in the metrics only the first time.
+	if !t.Grouped {
 		w.Metrics.task(t.Kind, err)
 	}
 	if err != nil && (ctx.Err() == nil || over) {
@@ -127,7 +132,8 @@ func (w *Worker) perform(
 	return err
 }
 
-// send delivers a spooled payload and returns the coordinator's receipt or refusal.
+// send uploads a payload that has been saved in the outbox, and returns the coordinator's receipt
+// or refusal.
 func (w *Worker) send(
 	ctx context.Context, t training.Task, h fedavg.Header, payload []byte, to []string,
 	progress func(done, total uint64),
@@ -144,16 +150,20 @@ func (w *Worker) send(
 		Progress: progress})
 }
 
-// payload returns the attempt's signed payload. It reuses the payload in the spool, so that the
-// same bytes are sent after a restart. If there is none, it computes one and saves it to the spool.
-// In a masked round, the masking session creates the payload later, and payload returns nil.
+// payload returns the payload to upload for an attempt. If the outbox already stores one, that
+// payload is reused, so that the same bytes are sent after a restart. Otherwise the update is
+// computed and stored. In a masked round, the result is nil until the secure aggregation session
+// has masked the update.
 func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) ([]byte, error) {
-	// Check the query first, so that the check also applies to masked and spooled payloads.
+	// If the job is a query, check here that the node may respond to it. The paths below can return
+	// a stored or masked payload without running the trainer's own check.
 	if err := w.Trainer.AdmitQuery(t.Spec); err != nil {
 		return nil, err
 	}
 	masks := t.Spec.Declared.Masks
-	if err := w.Trainer.Policy.AllowsUpdates(masks); err != nil { // also applies to a spooled payload
+	// Check the node owner's policy before looking for a stored payload, so that the policy also
+	// applies to an update that was computed earlier.
+	if err := w.Trainer.Policy.AllowsUpdates(masks); err != nil {
 		return nil, err
 	}
 	if masks.On {
@@ -176,8 +186,8 @@ func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) 
 	return payload, w.Outbox.Spool.Put(h, payload)
 }
 
-// beforeWork checks that the schedule and the strategy state allow a task to start. It must be
-// called before the task reads rows.
+// beforeWork returns an error if a task cannot start, because training is paused or the outcome of
+// the job's previous update is still unknown. It must be called before the task reads rows.
 func (w *Worker) beforeWork(ctx context.Context, t training.Task) error {
 	if why := w.Schedule.PauseReason(); why != "" {
 		return refusal.New(why, reasons.Resting)

@@ -20,7 +20,8 @@ const MaxUnfit = 64
 // job as unsuitable until the data or the job changes.
 func (w *Worker) rememberUnfit(t training.Task) {
 	needs, err := w.Trainer.RequirementsOf(t)
-	if err != nil || !w.ReportUnfit || t.Spec.Declared.Query { // a query has only one round
+	// Queries are not recorded. A query has only one round, so there are no later tasks to avoid.
+	if err != nil || !w.ReportUnfit || t.Spec.Declared.Query {
 		return
 	}
 	w.unfitJobs = slices.DeleteFunc(w.unfitJobs,
@@ -28,21 +29,23 @@ func (w *Worker) rememberUnfit(t training.Task) {
 	w.unfitJobs = append(w.unfitJobs[max(0, len(w.unfitJobs)-MaxUnfit+1):], needs)
 }
 
-// forgetOutdated removes a task's job from the unsuitable jobs if the job has been updated since
-// the node declined it.
+// forgetOutdated is called when a task arrives. If the task shows that its job has been updated
+// since the node found the job unsuitable, the node stops reporting the job as unsuitable.
 func (w *Worker) forgetOutdated(t training.Task) {
 	w.unfitJobs = slices.DeleteFunc(w.unfitJobs,
 		func(old training.Requirements) bool { return old.OutdatedBy(t) })
 }
 
-// Unfit returns the jobs that a poll would now report as unsuitable.
+// Unfit returns the jobs whose requirements the node's data or policy currently does not meet, with
+// the reasons, as a poll would report them.
 func (w *Worker) Unfit() []*choirv1.Unfit {
 	_, reported := w.checkUnfitJobs()
 	return reported
 }
 
-// checkUnfitJobs returns the recorded jobs for which the node's data or policy is still unsuitable,
-// with the reasons. It has no side effects.
+// checkUnfitJobs rechecks the jobs that the node has declined because its data or policy did not
+// meet their requirements. It returns the jobs for which that is still the case, and the reasons to
+// report. It has no side effects.
 func (w *Worker) checkUnfitJobs() (unmet []training.Requirements, reported []*choirv1.Unfit) {
 	for _, needs := range w.unfitJobs {
 		if why := w.Trainer.UnfitReason(needs); why != nil {
@@ -52,17 +55,19 @@ func (w *Worker) checkUnfitJobs() (unmet []training.Requirements, reported []*ch
 	return unmet, reported
 }
 
-// These constants limit how often the node rechecks the unsuitable jobs. Rows may arrive many times
-// a second, and a check may read all rows. After a check that finds no change, the node therefore
-// waits recheckShare times as long as the check took, and at least recheckPause.
+// These constants limit how often the node rechecks the jobs whose requirements its data does not
+// meet. Rows may arrive many times a second, and a check may read all rows. After a check that
+// finds no change, the node therefore waits recheckShare times as long as the check took, and at
+// least recheckPause.
 const (
 	recheckPause = 250 * time.Millisecond
 	recheckShare = 50
 )
 
-// UntilDataChange returns a context for a poll that reports unsuitable jobs. The context is
-// cancelled when a change in the node's data makes that report out of date, so that the next poll
-// can send a new one. The caller must call stop before it uses the worker again.
+// UntilDataChange returns the context for a long poll that reports jobs as unsuitable for the
+// node's data. If the data changes so that this report is out of date, the context is cancelled and
+// the node can poll again with a new report. The caller must call stop before it uses the worker
+// again.
 func (w *Worker) UntilDataChange(
 	ctx context.Context, reported []*choirv1.Unfit,
 ) (_ context.Context, stop func()) {
@@ -90,7 +95,8 @@ func (w *Worker) UntilDataChange(
 			same = slices.EqualFunc(now, reported,
 				func(a, b *choirv1.Unfit) bool { return proto.Equal(a, b) })
 			if same {
-				// the next iteration checks ctx
+				// If ctx is cancelled during the pause, the next iteration of the loop detects
+				// that.
 				_ = pause.For(ctx, max(recheckPause, recheckShare*time.Since(start)))
 			}
 		}

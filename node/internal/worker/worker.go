@@ -40,25 +40,32 @@ type Worker struct {
 	ReportUnfit  bool
 	ErrorSharing ErrorSharing
 
-	// unconfirmed lists the attempts whose masked updates were unacknowledged at startup. If such
-	// an update was accepted, the node receives no further task for it, yet the round waits for the
-	// node's secret shares. The node therefore declines these attempts after a poll that returns no
-	// task.
+	// unconfirmed lists the masked attempts in which the node sent an update before a restart, but
+	// had no receipt or refusal at startup. If such an update was accepted, the round waits for
+	// secret shares that the node lost in the restart, and the node receives no further task for
+	// it. The node therefore declines these attempts after a poll that returns no task.
 	unconfirmed []*choirv1.RoundKey
-	declined    []*choirv1.Decline      // to send with the next poll
-	unfitJobs   []training.Requirements // at most MaxUnfit
+	// declined holds the declined tasks to report in the next poll.
+	declined []*choirv1.Decline
+	// unfitJobs holds up to MaxUnfit jobs whose requirements the node's data or policy did not
+	// meet.
+	unfitJobs   []training.Requirements
 	interrupted *choirv1.Progress
 }
 
 // Observer receives a worker's events. Any field may be nil.
 type Observer struct {
-	Holding func(job string, round uint64, attempt uint32, payload []byte) // see node.Observer
-	Masked  func(masked []byte)                                            // see node.Observer
-	// called when a task has succeeded
+	// Holding is called in a masked round with the update before it is masked; see node.Observer.
+	Holding func(job string, round uint64, attempt uint32, payload []byte)
+	// Masked is called with each masked payload before it is signed; see node.Observer.
+	Masked func(masked []byte)
+	// Done is called when a task has succeeded, unless the task was a query.
 	Done func(job *training.Spec)
 }
 
-// Start resolves the updates and masked rounds that a restart interrupted.
+// Start handles the work that the node's last shutdown interrupted. It requests the outcomes of
+// updates that have no receipt or refusal yet, and declines masked attempts whose secrets were
+// lost.
 func (w *Worker) Start(ctx context.Context) error {
 	if err := w.Outbox.Resume(ctx); err != nil && ctx.Err() == nil {
 		return err
@@ -68,8 +75,9 @@ func (w *Worker) Start(ctx context.Context) error {
 	return nil
 }
 
-// AddToPoll adds pending declines, unsuitable jobs and attempts with unknown outcomes to a poll.
-// Call AckPoll once a coordinator has received the poll.
+// AddToPoll adds three lists to a poll: the tasks that the node has declined, the jobs whose
+// requirements it does not meet, and the attempts whose outcome it has yet to learn. Call AckPoll
+// once a coordinator has received the poll.
 func (w *Worker) AddToPoll(req *choirv1.PollRequest) {
 	if len(w.unconfirmed) > 0 {
 		req.WaitMs = 0
@@ -86,10 +94,12 @@ func (w *Worker) AddToPoll(req *choirv1.PollRequest) {
 	w.unfitJobs, req.Unfit = w.checkUnfitJobs()
 }
 
-// AckPoll clears the declines that AddToPoll added to the poll.
+// AckPoll is called once a coordinator has received a poll. It clears the queue of declined tasks
+// that the poll reported.
 func (w *Worker) AckPoll() { w.declined = nil }
 
-// HasPending reports whether a round may be waiting for a decline or a masked update of this node.
+// HasPending reports whether the node has something to send that a round may be waiting for: a
+// masked update, or a message that declines a task.
 func (w *Worker) HasPending() bool {
 	return len(w.declined)+len(w.Sessions.Declines()) > 0 || w.Sessions.NextUpload() != nil
 }
