@@ -17,16 +17,22 @@ type visitor interface {
 	uint8(*uint8)
 	int(*int64)
 	bool(*bool)
-	length(n int) int // encoding: writes and returns n; decoding: returns the length read
-	failed() bool     // reports whether decoding has failed; all later values are then empty
+	// length visits the length of a list. When encoding, it writes n and returns n. When decoding,
+	// it returns the length that it read.
+	length(n int) int
+	// failed reports whether decoding has failed. After a failure, all fields decode as empty.
+	failed() bool
 	// more reports whether an optional trailing field follows. When encoding, it returns its
 	// argument. When decoding, it reports whether any bytes remain.
 	more(has bool) bool
-	fail(why string) // decoding: rejects a non-canonical encoding; encoding: does nothing
+	// fail makes decoding fail with the given reason. It is used to reject a non-canonical
+	// encoding. When encoding, it does nothing.
+	fail(why string)
 }
 
-// list visits a slice. When decoding, it appends one element at a time and stops at the first
-// error, so that a corrupt length cannot cause a large allocation.
+// list encodes or decodes a slice, calling the callback for each element. When decoding, it appends
+// one element at a time and stops at the first error, so that a corrupt length cannot cause a large
+// allocation.
 func list[T any](v visitor, s *[]T, each func(*T)) {
 	n := v.length(len(*s))
 	for i := 0; i < n && !v.failed(); i++ {
@@ -38,8 +44,8 @@ func list[T any](v visitor, s *[]T, each func(*T)) {
 	}
 }
 
-// trailing visits an optional slice at the end of a value, which older encodings lack. An empty
-// slice is not encoded.
+// trailing encodes or decodes an optional slice at the end of a value. Older encodings of the value
+// end before this slice. An empty slice is not encoded.
 func trailing[T any](v visitor, s *[]T, each func(*T)) {
 	if !v.more(len(*s) > 0) {
 		return
@@ -50,7 +56,8 @@ func trailing[T any](v visitor, s *[]T, each func(*T)) {
 	}
 }
 
-// trailingDigest is like trailing for a digest. A zero digest is not encoded.
+// trailingDigest encodes or decodes an optional digest at the end of a value. A zero digest is not
+// encoded.
 func trailingDigest(v visitor, p *[32]byte) {
 	if !v.more(*p != [32]byte{}) {
 		return
@@ -61,7 +68,7 @@ func trailingDigest(v visitor, p *[32]byte) {
 	}
 }
 
-// visitAttempt visits the three fields that identify an attempt at a round.
+// visitAttempt encodes or decodes the three fields that identify an attempt at a round.
 func visitAttempt(v visitor, job *string, round *uint64, attempt *uint32) {
 	v.str(job)
 	v.uint(round)

@@ -8,10 +8,12 @@ import (
 // KindWeights is the kind of a Weights record.
 const KindWeights Kind = 60
 
-// Weights records the digests of the weights in model files. A model file also contains a name and
-// thresholds. Changing those changes the file's digest, but not the digest of its weights. From
-// protocol version 4 on, coordinators write this record before the first record that refers to a
-// file. For older files, they write it later.
+// Weights is an audit record that lists model files with the digests of their weights. Besides
+// weights, a model file contains a name and thresholds, so two different files can have the same
+// weights digest.
+//
+// From protocol version 4 on, coordinators write this record before any other record refers to the
+// file. For a file from before version 4, this record comes later in the log.
 type Weights struct{ Files []FileWeights }
 
 // FileWeights maps a model file to the digest of its weights.
@@ -49,8 +51,9 @@ func (h *history) recordWeights(r *Weights) error {
 // weightsIndex maps the blob digest of a model file to the digest of its weights.
 type weightsIndex map[[32]byte][32]byte
 
-// weightsOf builds the index from a whole log, because the Weights record of an old file may come
-// long after the file's first use.
+// weightsOf maps each model file in an audit log to the digest of its weights. Pass the whole log,
+// because the Weights record of an old file may come long after the first record that refers to the
+// file.
 func weightsOf(records []Record) weightsIndex {
 	w := weightsIndex{}
 	for _, record := range records {

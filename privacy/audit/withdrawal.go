@@ -21,7 +21,7 @@ const domainWithdrawal = "choir/withdrawal/v1"
 // same effect as NodeRevoked, and is also allowed after a NodeRevoked record.
 type Withdrawn struct {
 	Cluster, Node string
-	TimeMS        int64 // according to the node's clock
+	TimeMS        int64 // time of the withdrawal, by the node's clock
 	Signature     []byte
 }
 
@@ -82,7 +82,8 @@ type WithdrawalReceipt struct {
 	Root         []byte        // root certificate at the time of the withdrawal
 	Coordinators []Coordinator // sorted by name
 	Proof        Proof         // inclusion proof of the Withdrawn record
-	// when the node received the receipt; certificates are validated at this time
+	// TimeMS is the time at which the node received this receipt. Verify checks that the
+	// certificates were valid at that time.
 	TimeMS int64
 }
 
@@ -107,9 +108,9 @@ func DecodeWithdrawalReceipt(file []byte) (r WithdrawalReceipt, err error) {
 	return r, err
 }
 
-// Verify checks the receipt and returns the withdrawal. The root with the given fingerprint must
-// have certified the coordinators, and a majority of them must have signed a log that contains the
-// withdrawal.
+// Verify checks the receipt and returns the node's withdrawal record. The receipt's coordinators
+// must be certified by the root certificate with the given fingerprint. A majority of these
+// coordinators must have signed an audit log that contains the withdrawal.
 func (r WithdrawalReceipt) Verify(fingerprint string) (*Withdrawn, error) {
 	root, err := x509.ParseCertificate(r.Root)
 	if err != nil {

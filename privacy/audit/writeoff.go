@@ -8,10 +8,14 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// checkNamed checks that a WrittenOff record charges every node that the job may invite. The check
-// applies from protocol version 4 on. The log does not contain node labels. If the job selects
-// nodes by label, the record may therefore omit a node that the job has never charged. The job must
-// not invite such a node afterwards.
+// checkNamed checks the list of nodes in a WrittenOff record. After a restore from a backup, such a
+// record charges privacy budget for rounds that may have run since the backup. From protocol
+// version 4 on, it must list every node that the job may invite.
+//
+// The audit log does not contain node labels, so it cannot show which nodes match a job's label
+// selector. For a job with a selector, the record may therefore omit a node that the job has never
+// charged. checkNamed remembers the omitted nodes, and checkExempt rejects later rounds that invite
+// them.
 func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	if !protocol.NamedWriteOffs.In(h.protocol) {
 		return nil
@@ -35,18 +39,20 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	return nil
 }
 
-// wasInvited reports whether a private job has invited a node, and the node's labels cannot have
-// changed since then. It is false for a node that has re-enrolled, because re-enrolment can change
-// labels. It is also false for a node that took over another node's rows, because its charges may
-// only be inherited.
+// wasInvited reports whether a node is known to match a private job's label selector, because the
+// job has already charged privacy budget to the node. It returns false for a node that has
+// re-enrolled, because re-enrolment can change labels. It also returns false for a node that took
+// over another node's rows, because the charges may have been inherited with those rows.
 func (h *history) wasInvited(job, node string) bool {
 	_, paid := h.ledger.Accounts[job].Paid[node]
 	return paid && !h.enrolledAgain[node] &&
 		!slices.ContainsFunc(h.ledger.Successions, func(s Succession) bool { return s.Node == node })
 }
 
-// checkExempt rejects a round that invites a node which was omitted from the job's WrittenOff
-// record after a restore. Such a node may be invited again once it has re-enrolled.
+// checkExempt rejects a round that invites a node which was not charged after a restore from a
+// backup. The job's WrittenOff record charges privacy budget for rounds that may have run since the
+// backup, so the job must not use a node that the record omits. The restriction ends when the node
+// re-enrols.
 func (h *history) checkExempt(j *jobHistory, r *RoundOpened) error {
 	for _, node := range r.Cohort {
 		if was := j.exempt[node]; was != nil && was == h.nodes[node] {

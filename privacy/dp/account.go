@@ -3,29 +3,35 @@ package dp
 import "slices"
 
 // An Account records the privacy budget that the rows of one node have spent. Each row belongs to
-// one day, and its spending is Base plus the charges for that day. The rows of different days are
-// disjoint, so by parallel composition their costs do not add up (McSherry 2009, "Privacy
-// Integrated Queries", Theorem 4).
+// one day. A row's total cost is the Base field, which applies to all days, plus the charges for
+// the row's day. The rows of different days are disjoint, so by parallel composition their costs do
+// not add up (McSherry 2009, "Privacy Integrated Queries", Theorem 4).
 //
 // Charges and budget checks use only integer arithmetic. Debit modifies an Account in place; all
 // other methods leave it unchanged. The zero value is an account with no spending.
 type Account struct {
-	Base  Price    `json:"base,omitzero"`   // charged to the rows of all days, including future days
-	Daily []Charge `json:"daily,omitempty"` // one entry per distinct price, in order of first use
-	// First is the maximum total cost per row of the first job that charged this account. It fixes
-	// the Rényi order that Affords uses.
+	// Base is the privacy cost that applies to every row, including the rows of future days.
+	Base Price `json:"base,omitzero"`
+	// Daily holds the privacy costs that apply only to the rows of certain days. It has one element
+	// for each distinct price, in order of first use.
+	Daily []Charge `json:"daily,omitempty"`
+	// First is the maximum privacy cost per row, over the job's whole lifetime, of the first job
+	// that charged this account. Affords uses it to choose the Rényi order at which all budget
+	// checks are made.
 	First Price `json:"first,omitzero"`
 }
 
-// A Charge records how many times a price was charged to the rows of each day.
+// A Charge records, for each day, how many times one privacy cost (Price) was charged to that day's
+// rows.
 type Charge struct {
 	Price Price  `json:"price"`
 	Times Counts `json:"times"`
 }
 
-// Begin returns the account with its First field set to the given price, which is a job's maximum
-// lifetime cost per row. It changes nothing if First is already set. Call it before Affords and
-// Pay.
+// Begin prepares an account for a job, and must be called before Affords and Pay. The argument is
+// the job's maximum privacy cost per row over its whole lifetime. If the account's First field is
+// not set yet, Begin returns the account with that cost in First. Otherwise it returns the account
+// unchanged.
 func (a Account) Begin(whole Price) Account {
 	if a.First == (Price{}) {
 		a.First = whole
@@ -33,9 +39,10 @@ func (a Account) Begin(whole Price) Account {
 	return a
 }
 
-// Pay returns a copy of the account with the price p charged n times to each day of w. If w is the
-// zero Window, it charges Base. The account grows with the number of distinct prices, so pass the
-// price of one round rather than a sum.
+// Pay returns a copy of the account in which the privacy cost p is charged n times to each day of
+// the window w. The zero Window means all days, so the cost is then added to Base. The account
+// stores each distinct price separately. To keep it small, pass the price of one round and the
+// number of rounds, rather than their product.
 func (a Account) Pay(w Window, p Price, n int64) Account {
 	a = a.Clone()
 	a.Debit(w, &p, n)
@@ -64,7 +71,8 @@ func (a *Account) Debit(w Window, p *Price, n int64) {
 	}
 }
 
-// countsOf returns the per-day counts of a price, adding an entry for the price if it is new.
+// countsOf returns the counters of how often the price p was charged to each day. If the account
+// does not contain p yet, countsOf first adds it to a.Daily.
 func (a *Account) countsOf(p *Price) *Counts {
 	i := 0
 	for i < len(a.Daily) && a.Daily[i].Price != *p {
@@ -76,16 +84,17 @@ func (a *Account) countsOf(p *Price) *Counts {
 	return &a.Daily[i].Times
 }
 
-// Add returns the sum of two accounts, for rows that were charged in both.
+// Add returns the sum of two accounts. Use it when both accounts record spending by the same rows.
 func (a Account) Add(b Account) Account {
 	a.Base = a.Base.Add(b.Base)
 	return a.merge(b, func(m, n int64) int64 { return m + n })
 }
 
-// Max returns an account whose spending is at least that of both a and b. If they are two states of
-// the same account, the result is the later state.
+// Max returns an account whose spending is at least that of both a and b. If one is an earlier
+// snapshot of the other, the result equals the later snapshot.
 func (a Account) Max(b Account) Account {
-	a.Base, b.Base = a.Base.Add(Price{}), b.Base.Add(Price{}) // invalid entries become Infinite
+	// Negative costs are invalid. Adding a zero price turns them into Infinite.
+	a.Base, b.Base = a.Base.Add(Price{}), b.Base.Add(Price{})
 	for i := range a.Base {
 		a.Base[i] = max(a.Base[i], b.Base[i])
 	}
@@ -127,7 +136,8 @@ func (a Account) Most() Price {
 	return highest
 }
 
-// cost returns n times the price at one Rényi order, or Infinite if the count has saturated.
+// cost returns the privacy cost of n charges of c.Price at one Rényi order. Counters stop at
+// MostCount, so for that value of n the true number is unknown, and cost returns Infinite.
 func (c *Charge) cost(order int, n int64) int64 {
 	if n == MostCount {
 		return Infinite
@@ -147,23 +157,28 @@ func (a *Account) changeDays(w Window) []Day {
 	return slices.Compact(days)
 }
 
-// Affords reports whether every day in the window stays within the limit if it is also charged the
-// price p. The limit comes from Budget. Affords checks a single Rényi order, which is determined by
-// the limit and the First field. The limit therefore holds even if jobs are chosen adaptively,
-// based on earlier results.
+// Affords reports whether the privacy cost p can be charged to every day in the window without any
+// day exceeding the limit. The limit is a result of Budget.
+//
+// Affords always checks the same Rényi order, which is determined by the limit and the First field.
+// Because the order is fixed, the limit holds even if later jobs are chosen based on the results of
+// earlier jobs.
 func (a Account) Affords(w Window, p, limit Price) bool {
 	f := NewFilter(&limit)
 	return f.Admits(&a, w, &p)
 }
 
-// Admits is like Account.Affords, using the filter's limit.
+// Admits reports whether the privacy cost p can be charged to every day in the window without the
+// account exceeding the filter's limit. See Account.Affords.
 func (f Filter) Admits(a *Account, w Window, p *Price) bool {
 	i := f.order(&a.First)
 	fits := func(daily int64) bool {
 		sum := add(add(a.Base[i], p[i]), daily)
 		return bounded(sum) && sum <= f.limit[i]
 	}
-	var peaks int64 // upper bound on any day's spending; usually enough to decide
+	// First add up each price's highest charge on any day. No day has spent more than this sum, so
+	// the days need to be checked one by one only if the sum exceeds the limit.
+	var peaks int64
 	for j := range a.Daily {
 		peaks = add(peaks, a.Daily[j].cost(i, a.Daily[j].Times.Most(w)))
 	}
@@ -182,8 +197,9 @@ type Period struct {
 	Epsilon float64
 }
 
-// Periods returns the ranges of days that have spent more than Base, in chronological order. Each
-// epsilon includes Base, and uses the best Rényi order for its period, as in Price.Epsilon.
+// Periods returns the epsilon that the rows of each range of days have spent, in chronological
+// order. It omits days that have no charges other than the Base cost, which applies to all days.
+// Each epsilon includes the Base cost, and is computed as in Price.Epsilon.
 func (a Account) Periods(delta float64) (periods []Period) {
 	if len(a.Daily) == 0 {
 		return nil

@@ -13,8 +13,8 @@ type Event struct {
 	Steps      int
 }
 
-// maxMultiplier keeps the square of a noise multiplier finite. Larger multipliers are accounted as
-// maxMultiplier.
+// maxMultiplier is the largest noise multiplier used in privacy accounting. Larger multipliers are
+// reduced to this value, so that their square cannot overflow.
 const maxMultiplier = 1e9
 
 func (e Event) check() error {

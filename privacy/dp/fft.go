@@ -41,9 +41,10 @@ func (f *fft) convolve(a, b []float64) (c []float64, slack float64) {
 	return c, 15 * 0x1p-53 * total * float64(levels+1) * math.Sqrt(squares*float64(len(c)))
 }
 
-// convolvePeaked is like convolve, for probability vectors. If narrow peaks hold most of the mass,
-// as at small sample rates, it convolves the peaks directly. That is slower than the FFT, but its
-// error is only relative.
+// convolvePeaked is like convolve, for probability vectors. At small sample rates, most of the
+// probability lies in a narrow peak. convolvePeaked convolves such peaks by direct multiplication,
+// and uses the FFT only for the rest. Direct multiplication is slower, but its round-off error is
+// proportional to each result, so small probabilities stay accurate.
 func (f *fft) convolvePeaked(a, b []float64) (c []float64, slack float64) {
 	startA, peakA, restA := splitPeak(a)
 	startB, peakB, restB := splitPeak(b)
@@ -53,8 +54,9 @@ func (f *fft) convolvePeaked(a, b []float64) (c []float64, slack float64) {
 	return c, slack
 }
 
-// splitPeak separates the points around the largest mass from the rest, provided that they hold at
-// least half of the probability. Otherwise peak is nil.
+// splitPeak splits a probability vector into a peak (up to 32 elements around the maximum) and the
+// rest. start is the index of the peak's first element. If the peak would hold less than half of
+// the probability, peak is nil and rest is the whole vector.
 func splitPeak(mass []float64) (start int, peak, rest []float64) {
 	const width = 32
 	start = max(slices.Index(mass, slices.Max(mass))-width/2, 0)

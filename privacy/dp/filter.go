@@ -1,21 +1,22 @@
 package dp
 
-// A Filter is a Rényi filter: it enforces a limit over several jobs at a single Rényi order. One
-// Filter can check any number of accounts.
+// A Filter is a Rényi filter: it enforces one privacy limit over several jobs, by checking their
+// total cost at a single Rényi order. One Filter can check any number of accounts.
 //
-// Price.Within accepts any order that fits, which is sound only for prices that were fixed in
-// advance. If later jobs depend on earlier results, stopping before the sum exceeds a limit is
-// sound only at an order that was fixed before any spending (Feldman and Zrnic 2021, "Individual
-// Privacy Accounting via a Rényi Filter").
+// Price.Within accepts a cost that is within the budget at any one order. That check is sound only
+// for costs that were fixed in advance. If later jobs depend on earlier results, the order must be
+// chosen before any budget is spent (Feldman and Zrnic 2021, "Individual Privacy Accounting via a
+// Rényi Filter").
 //
-// The filter uses the order at which the limit allows the most Gaussian mechanisms, whose
-// divergence is proportional to the order. If the total price of the first job fits only at other
-// orders, the filter uses the nearest of those. That price is also known before any spending, and
-// this rule lets a job whose epsilon equals the limit run to completion. A Filter uses only integer
+// By default, the filter uses the order at which the limit allows the most Gaussian mechanisms.
+// (Their divergence is proportional to the order.) The total cost of an account's first job may
+// exceed the limit at that order. The filter then uses the nearest order at which that cost is
+// within the limit, so that a job whose epsilon equals the limit can run to completion. This is
+// sound because the first job's cost is also known before any spending. A Filter uses only integer
 // arithmetic.
 type Filter struct {
 	limit *Price
-	best  int // index of the order at which the limit allows the most spending
+	best  int // index of the default Rényi order, which has the largest ratio of limit to order
 }
 
 // NewFilter returns the filter for a limit. The limit comes from Budget and must not be modified
@@ -23,8 +24,9 @@ type Filter struct {
 func NewFilter(limit *Price) Filter {
 	best, highest, of := 0, int64(0), int64(1)
 	for i := range limit {
-		// Find the largest ratio of limit to order, by cross-multiplying instead of dividing.
-		// Limits are capped at 2^53 units, which is an epsilon of two million.
+		// Find the Rényi order with the largest ratio of limit to order. The ratios are compared by
+		// cross-multiplying. To keep the products within int64, each limit is capped at 2^53, which
+		// corresponds to an epsilon of two million.
 		if room := min(max(limit[i], 0), 1<<53); room*of > highest*tenths(i) {
 			best, highest, of = i, room, tenths(i)
 		}
@@ -32,8 +34,9 @@ func NewFilter(limit *Price) Filter {
 	return Filter{limit, best}
 }
 
-// order returns the index of the Rényi order to use for an account whose first job has the given
-// price.
+// order returns the index of the Rényi order at which an account's budget is checked. The argument
+// is the total privacy cost of the account's first job. The result is the order nearest to f.best
+// at which that cost is within the limit, or f.best if there is no such order.
 func (f Filter) order(first *Price) int {
 	limit, best := f.limit, f.best
 	for distance := range Orders {

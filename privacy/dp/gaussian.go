@@ -34,10 +34,12 @@ func (s *Source) AddGaussian(v []int64, deviation int64) {
 }
 
 const (
-	cellBits  = 15
-	cells     = 1 << cellBits
-	blockBits = 7 // a block of 2^7 columns is wider than one standard deviation
-	tailStart = 6 // in standard deviations
+	cellBits = 15
+	cells    = 1 << cellBits
+	// The sampler divides the Gaussian's tail into blocks of 2^blockBits columns (see the type
+	// cover). One block is wider than one standard deviation.
+	blockBits = 7
+	tailStart = 6 // distance from the mean to the tail, in standard deviations
 )
 
 // A cover is a set of disjoint cells of equal area that covers the region under the right half of a
@@ -56,12 +58,16 @@ const (
 //   - The remaining cell numbers are rejected.
 type cover struct {
 	curve     gaussianCurve
-	widthBits int           // a column holds 2^widthBits integers
-	columns   uint64        // number of columns
-	levels    uint64        // a cell is 1/levels high; levels < cells
-	inner     uint64        // number of inner cells
-	column    [cells]uint16 // column of each inner and edge cell
-	level     []uint16      // level of each edge cell, counted from the bottom
+	widthBits int    // each column of cells is 2^widthBits integers wide
+	columns   uint64 // number of columns of cells
+	// Each cell is 1/levels high, where the curve's peak has height 1. The value is less than the
+	// total number of cells.
+	levels uint64
+	inner  uint64        // number of cells that lie wholly under the curve
+	column [cells]uint16 // column index of each cell, except the tail cell
+	// level holds the vertical position of each edge cell (a cell that the curve may cross),
+	// counted from the bottom of its column.
+	level []uint16
 }
 
 func newCover(curve gaussianCurve) *cover {
@@ -74,7 +80,8 @@ func newCover(curve gaussianCurve) *cover {
 		low[i], _ = curve.bounds((i+1)<<c.widthBits - 1)
 		area += high[i]
 	}
-	// Rounding up adds at most one cell per column, and the tail needs one more cell.
+	// Make the cells as small as their fixed total number allows. Reserve one cell per column,
+	// because column heights are rounded up to whole cells, and one more cell for the tail.
 	c.levels = (cells - c.columns - 1) << heightBits / area
 	for i := range c.columns {
 		for range low[i] * c.levels >> heightBits {
@@ -107,7 +114,9 @@ func (c *cover) try(s *Source) (noise int64, ok bool) {
 		x, ok = c.tryTail(offset, s)
 	}
 	if int64(w) < 0 {
-		return -int64(x), ok && x != 0 // reject -0, or zero would be twice as likely
+		// Zero can be drawn with either sign. Reject it when the sign is negative, or it would be
+		// twice as likely as it should be.
+		return -int64(x), ok && x != 0
 	}
 	return int64(x), ok
 }
@@ -122,9 +131,9 @@ func (c *cover) tryTail(offset uint64, s *Source) (x uint64, ok bool) {
 	return x, c.curve.above(x, s.height(0, c.levels, uint(block)+blockBits+1), s)
 }
 
-// addInner is the fast path of cover.try. It uses 8 of the given random bytes for each element of
-// v, and stops at the first sample that needs a rejection test. It returns the number of elements
-// to which it added noise.
+// addInner is the fast path of Gaussian sampling (see cover.try). It adds noise to successive
+// elements of v, using 8 of the given random bytes for each. It stops at the first sample that
+// might have to be rejected, and returns the number of elements to which it added noise.
 func (c *cover) addInner(v []int64, random []byte) int {
 	v = v[:min(len(v), len(random)/8)]
 	inner, width := c.inner, uint64(1)<<c.widthBits

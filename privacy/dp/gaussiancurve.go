@@ -9,18 +9,20 @@ import (
 // arithmetic.
 type gaussianCurve uint64
 
-// heightBits is the number of fractional bits in a height.
+// heightBits is the number of fractional bits in the fixed-point numbers that represent heights,
+// such as the value of a Gaussian curve.
 const heightBits = 48
 
-// A height is the real number (digits+u) / (levels * 2^(heightBits+halvings)). The remainder u is
-// uniform in [0, 1), and its digits are drawn only if a comparison needs them.
+// A height is the y coordinate of a random point in rejection sampling. It represents the real
+// number (digits+u) / (levels * 2^(heightBits+halvings)), where u is uniform in [0, 1). The bits of
+// u are drawn only if a comparison with the Gaussian curve needs more precision.
 type height struct {
 	digits, levels uint64
 	halvings       uint
 }
 
-// height draws a uniform height between level/levels and (level+1)/levels, and divides it by
-// 2^halvings.
+// height draws the y coordinate of a random point for rejection sampling. The result is uniform
+// between level/levels and (level+1)/levels, and is then divided by 2^halvings.
 func (s *Source) height(level, levels uint64, halvings uint) height {
 	return height{level<<heightBits | s.word()>>(64-heightBits), levels, halvings}
 }
@@ -45,7 +47,8 @@ func (b gaussianCurve) above(x uint64, y height, s *Source) bool {
 func (b gaussianCurve) bounds(x uint64) (low, high uint64) {
 	const one, margin = 1 << 63, 1 << (heightBits - 35)
 	if x >= 8*uint64(b) {
-		return 0, margin // exp(-32) < 2^-46
+		// Beyond 8 standard deviations, the curve is at most exp(-32), which is less than 2^-46.
+		return 0, margin
 	}
 	ratio, _ := bits.Div64(x, 0, 8*uint64(b))
 	t, _ := bits.Mul64(ratio, ratio>>3)
@@ -63,18 +66,21 @@ func (b gaussianCurve) bounds(x uint64) (low, high uint64) {
 	return max(y, margin) - margin, y + margin
 }
 
-// farBelow reports whether the binary exponents alone show that the curve at x is below y. This
-// avoids evaluating the Taylor series in the far tail, where it would take minutes. It uses
-// exp(-z²/2) <= 2^(-0.7z²).
+// farBelow is a quick test of whether the Gaussian curve at x is below y. It compares only powers
+// of two, using exp(-z²/2) <= 2^(-0.7z²), so a false result proves nothing. The test avoids the
+// exact comparison by Taylor series, which would take minutes far from the mean.
 func (b gaussianCurve) farBelow(x uint64, y height) bool {
 	z := x / uint64(b)
 	return y.digits > 0 &&
 		z*z*7/10+uint64(bits.Len64(y.digits)) > cellBits+heightBits+uint64(y.halvings)
 }
 
-// aboveBySeries decides the comparisons for which bounds is too imprecise, about one in a billion.
-// For every t >= 0, exp(-t) lies between two successive Taylor polynomials. The loop narrows that
-// interval and the interval of y until they are disjoint.
+// aboveBySeries reports whether the Gaussian curve at x is above y, using exact arithmetic. It is
+// needed for about one comparison in a billion, when the bounds method is too imprecise.
+//
+// For every t >= 0, exp(-t) lies between two successive Taylor polynomials. Each iteration adds one
+// Taylor term and draws one more random bit of y, until the ranges of the curve and of y no longer
+// overlap.
 func (b gaussianCurve) aboveBySeries(x uint64, y height, s *Source) bool {
 	t := new(big.Rat).SetFrac64(int64(x), int64(b))
 	t.Mul(t, t).Mul(t, big.NewRat(1, 2))

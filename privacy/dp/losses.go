@@ -2,20 +2,25 @@ package dp
 
 import "math"
 
-// lossDistribution is a privacy loss distribution on a grid. The probability of loss(i) is
+// lossDistribution is a privacy loss distribution on a grid of evenly spaced losses. The
+// probability of loss(i) is
 //
 //	mass[i] * exp(logScale - tilt*loss(i))
 //
-// The error of an FFT is relative to the largest mass, and would swamp a tail as small as delta.
-// Exponential tilting makes the masses near epsilon large, and commutes with convolution.
+// The stored masses are thus the probabilities weighted by exp(tilt*loss), which is called
+// exponential tilting. The round-off error of an FFT is proportional to the largest mass, and would
+// otherwise swamp tail probabilities as small as delta. Tilting makes the masses near epsilon
+// large, and commutes with convolution.
 //
 // All methods except normalised return a new value and do not modify mass.
 type lossDistribution struct {
-	first, grid    float64 // grid is a power of two and divides first, so losses are exact
+	// first is the smallest loss, and grid is the spacing between losses. The spacing is a power of
+	// two and first is a multiple of it, so every loss is exact in floating point.
+	first, grid    float64
 	mass           []float64
 	tilt, logScale float64
 	slack          float64 // upper bound on the total mass lost to round-off and trimming
-	steps          float64 // number of steps composed
+	steps          float64 // number of noised steps whose total loss this describes
 }
 
 func (d lossDistribution) loss(i int) float64 { return d.first + float64(i)*d.grid }
@@ -24,7 +29,7 @@ func (d lossDistribution) loss(i int) float64 { return d.first + float64(i)*d.gr
 func (d lossDistribution) logMoment(tilt float64) float64 {
 	sum, shrink := 0.0, math.Exp(-tilt*d.grid)
 	for _, m := range d.mass {
-		sum = sum*shrink + (m + 1e-300) // never underflows
+		sum = sum*shrink + (m + 1e-300) // adding 1e-300 keeps the sum from underflowing
 	}
 	return math.Log(sum) + tilt*d.loss(len(d.mass)-1) + float64(len(d.mass))*0x1p-51
 }
@@ -57,8 +62,9 @@ func (d lossDistribution) trimmed() lossDistribution {
 	return d.normalised()
 }
 
-// normalised scales mass in place so that it sums to 1. It also rounds the scale up, to cover the
-// relative errors of the preceding operation.
+// normalised scales d.mass in place so that it sums to 1, and adjusts d.logScale to compensate. It
+// also increases d.logScale slightly, so that the probabilities remain upper bounds despite
+// round-off errors in the preceding operation.
 func (d lossDistribution) normalised() lossDistribution {
 	var sum float64
 	for _, m := range d.mass {
@@ -72,9 +78,9 @@ func (d lossDistribution) normalised() lossDistribution {
 	return d
 }
 
-// onGrid doubles the grid spacing until it is at least the given spacing. The mass of each removed
-// point is split between its neighbours, so that both output distributions (P and Q) keep their
-// total mass. See dominatingPair.discretise.
+// onGrid returns the distribution on a coarser grid, by doubling the spacing until it is at least
+// the given value. Each doubling removes every second point, and splits that point's mass between
+// its two neighbours. The split can only overstate the privacy loss; see dominatingPair.discretise.
 func (d lossDistribution) onGrid(grid float64) lossDistribution {
 	for d.grid < grid {
 		up := math.Exp(d.tilt*d.grid) / (1 + math.Exp(-d.grid))

@@ -38,8 +38,8 @@ func normalTailQuantile(tail float64) (z float64) {
 	return z
 }
 
-// tails holds the probability mass on each side of a point. The smaller of the two has full
-// relative precision.
+// tails holds the probabilities that a random variable is below and above some point. Both are
+// stored, so that the smaller probability keeps its full floating-point precision.
 type tails struct{ below, above float64 }
 
 func normalTails(z float64) tails {
@@ -50,8 +50,9 @@ func normalTails(z float64) tails {
 	return tails{1 - small, small}
 }
 
-// until returns the probability mass between the point of t and a later point, and a bound on the
-// round-off error of that mass.
+// until returns the probability that a random variable lies between two points, and a bound on the
+// round-off error of that probability. t holds the tail probabilities at the lower point, and next
+// holds those at the higher point.
 func (t tails) until(next tails) (mass, allowance float64) {
 	if next.below < t.above && t.below < t.above {
 		return max(next.below-t.below, 0), next.below * roundOffMargin

@@ -2,19 +2,22 @@ package dp
 
 import "math"
 
-// A dominatingPair holds the distributions P and Q of one step's output on two neighbouring data
-// sets. Measured in standard deviations of the noise, the output is N(0, 1) without the unit. With
-// the unit, the mean is 1/Multiplier with probability Rate. This pair is the worst case in any
-// dimension (Zhu, Dong and Wang 2022, "Optimal Accounting of Differential Privacy via
-// Characteristic Function"). The privacy loss is log(P/Q) of an output drawn from P.
+// A dominatingPair holds the distributions P and Q of one noised step's output on two data sets
+// that differ by one unit (a row or a user). Measured in standard deviations of the noise, the
+// output is N(0, 1) without the unit. With the unit, the mean is shifted to 1/Multiplier with
+// probability Rate. This pair is the worst case in any dimension (Zhu, Dong and Wang 2022, "Optimal
+// Accounting of Differential Privacy via Characteristic Function"). The privacy loss is log(P/Q) of
+// an output drawn from P.
 type dominatingPair struct {
 	Event
-	adding    bool    // true if P is the distribution without the unit
-	low, high float64 // range of the losses on the grid
+	// adding is true if P is the output distribution without the extra row or user, and Q is the
+	// distribution with it. If adding is false, P and Q are swapped.
+	adding    bool
+	low, high float64 // range of privacy losses that the discretisation covers
 }
 
-// newPair returns the dominating pair for an event. The probability that the loss exceeds the
-// pair's upper bound (the high field) is at most the tail argument.
+// newPair returns the worst-case pair of output distributions for one step of an event. It chooses
+// the range of privacy losses so that a loss above the range has a probability of at most tail.
 func newPair(e Event, adding bool, tail float64) dominatingPair {
 	shift := 1 / e.Multiplier
 	logRatio := func(z float64) float64 {
@@ -62,8 +65,9 @@ func (p dominatingPair) discretise(grid float64) lossDistribution {
 	return d
 }
 
-// tails returns the masses of the distributions P and Q on each side of a loss. The masses of Q are
-// multiplied by exp(loss), so that Q's upper tail does not underflow.
+// tails returns the probabilities that the privacy loss is below and above the given value, under
+// each of the output distributions P and Q. The probabilities under Q are multiplied by exp(loss),
+// so that Q's upper tail does not underflow.
 func (p dominatingPair) tails(loss float64) (ofP, ofQ tails) {
 	logRatio := loss
 	if p.adding {
@@ -85,8 +89,9 @@ func (p dominatingPair) tails(loss float64) (ofP, ofQ tails) {
 	return with, tails{without.below * scale, without.above * scale}
 }
 
-// output returns the output value at which the densities with and without the unit have the given
-// log ratio.
+// output returns the noised output x for which log(f(x)/g(x)) equals logRatio. Here f is the
+// output's density when the data set contains the extra row or user, and g is its density
+// otherwise.
 func (p dominatingPair) output(logRatio float64) float64 {
 	excess := logRatio - math.Log1p(-p.Rate)
 	if excess <= 0 {

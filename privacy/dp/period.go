@@ -34,8 +34,8 @@ func (w Window) All() bool { return w == Window{} }
 // Holds reports whether a day is in the window.
 func (w Window) Holds(d Day) bool { return w.All() || w.From <= d && d < w.To }
 
-// bounds returns the window's explicit start and end. An empty window is invalid and counts as all
-// days, so that it cannot be used to avoid a charge.
+// bounds returns the window's first day and the day after its last. An empty window is invalid and
+// is treated as all days, so that it cannot be used to avoid spending privacy budget.
 func (w Window) bounds() (from, to Day) {
 	if w.From < 0 || w.From >= w.To {
 		return 0, math.MaxInt32
@@ -43,25 +43,29 @@ func (w Window) bounds() (from, to Day) {
 	return w.From, w.To
 }
 
-// Counts holds a count for each day, initially 0. It stores only the days on which the count
-// changes. A job that runs daily for years therefore needs no more memory than after running for
-// twice the length of its window. Raise modifies a Counts in place; Add and Max return a new one.
-// Counts saturate at MostCount.
+// Counts holds a counter for each day, such as how often a privacy cost was charged to that day's
+// rows. Counters start at 0 and saturate at MostCount. Raise modifies a Counts in place; Add and
+// Max return a new one.
+//
+// Only the days on which the count changes are stored. For a job that runs daily over a sliding
+// window, memory use therefore stops growing once the job has run for twice the window's length.
 type Counts struct{ steps []step }
 
-// A step gives the count from its day until the next step. The last step's count is 0.
+// A step marks a day on which the count in a Counts changes. The count is n from that day until the
+// day of the next step. The last step always has the count 0.
 type step struct {
 	day Day
 	n   int32
 }
 
-// MostCount is the value at which Counts saturate. An Account treats it as Infinite.
+// MostCount is the maximum value of a day's counter in Counts. If a counter reaches it, an Account
+// treats that day's privacy cost as Infinite.
 const MostCount = math.MaxInt32
 
 // IsZero reports whether all counts are 0.
 func (c Counts) IsZero() bool { return len(c.steps) == 0 }
 
-// after returns the index of the first step after a day.
+// after returns the index in c.steps of the first change of the count after day d.
 func (c Counts) after(d Day) int {
 	return sort.Search(len(c.steps), func(i int) bool { return c.steps[i].day > d })
 }
@@ -117,7 +121,9 @@ func (c *Counts) Raise(w Window, n int64) {
 	}
 	first, end := w.bounds()
 	i, j := c.after(first-1), c.after(end)
-	before := max(i-1, 0) // include the previous step, because Counts.set compares with it
+	// Rebuild the steps starting with the last one before the window. Counts.set needs that step to
+	// detect whether the count changes on the window's first day.
+	before := max(i-1, 0)
 	part := Counts{append(make([]step, 0, j-before+2), c.steps[before:i]...)}
 	part.set(first, c.On(first)+n)
 	for _, s := range c.steps[c.after(first):c.after(end-1)] {
@@ -130,7 +136,8 @@ func (c *Counts) Raise(w Window, n int64) {
 	}
 }
 
-// set appends a step, unless the count is unchanged.
+// set records that the count is n from day d onwards. It does nothing if the latest count is
+// already n. Calls must be in order of day.
 func (c *Counts) set(d Day, n int64) {
 	last, now := int32(0), int32(min(n, MostCount))
 	if len(c.steps) > 0 {

@@ -7,12 +7,14 @@ import (
 )
 
 const (
-	// gridError is the approximate amount that discretisation may add to epsilon. It can be
-	// exceeded if the grids would otherwise be too long.
+	// gridError is the target for how much PLD may overstate epsilon by rounding privacy losses to
+	// a grid. The actual error can be larger if a fine enough grid would need too many points.
 	gridError = 5e-4
-	// maxPoints limits the length of a distribution, and so time and memory.
+	// maxPoints is the maximum number of grid points in a privacy loss distribution. It bounds the
+	// time and memory that PLD needs.
 	maxPoints = 1 << 18
-	// tailShare is the fraction of delta that is reserved for losses beyond the grids.
+	// tailShare is the fraction of delta that PLD reserves for privacy losses too large for its
+	// grids.
 	tailShare = 2e-5
 )
 
@@ -40,7 +42,8 @@ func PLD(delta float64, events ...Event) (float64, error) {
 	for _, adding := range []bool{false, true} {
 		c := composition{delta: delta - cut, steps: steps}
 		for _, e := range events {
-			// Without sampling, both directions have the same distribution.
+			// Without sampling, adding a row or user gives the same loss distribution as removing
+			// one, so the case of removal is used for both.
 			c.pairs = append(c.pairs, newPair(e, adding && e.Rate < 1, cut/steps))
 		}
 		epsilon = c.epsilon(epsilon, limit)
@@ -72,18 +75,19 @@ func merge(events []Event) (merged []Event) {
 	return merged
 }
 
-// A composition computes epsilon for one direction of the neighbouring relation: removing a unit,
-// or adding one. Its choice of tilt and grids affects only how tight the bound is.
+// A composition computes the total epsilon of several events for one of two cases: removing a row
+// or user from the data set, or adding one. The result is always an upper bound. The numerical
+// parameters (exponential tilt and grid spacing) affect only how tight the bound is.
 type composition struct {
 	pairs []dominatingPair
 	delta float64
-	steps float64 // total over all pairs
+	steps float64 // total number of steps of all events
 	tilt  float64
 	fft   fft
 }
 
-// epsilon returns the smallest epsilon in [low, high] that it can prove. If it can prove none, it
-// returns the upper end of that range.
+// epsilon returns the smallest epsilon in [low, high] for which the composed events provably
+// satisfy (epsilon, c.delta)-differential privacy. If there is no such value, it returns high.
 func (c *composition) epsilon(low, high float64) float64 {
 	singles, chernoff := c.discretise()
 	if chernoff < low*(1-1e-6) {
@@ -118,9 +122,10 @@ func (c *composition) epsilon(low, high float64) float64 {
 	return high
 }
 
-// discretise returns the loss distribution of one step of each pair, and the Chernoff bound on
-// epsilon. The grid and the tilt depend on each other, so it starts with coarse grids and refines
-// them until both are stable.
+// discretise returns, for each event, the privacy loss distribution of a single step. It also
+// returns the Chernoff bound on the total epsilon. The best grid spacing and the best exponential
+// tilt depend on each other, so discretise starts with coarse grids and refines them until both are
+// stable.
 func (c *composition) discretise() (singles []lossDistribution, chernoff float64) {
 	for _, p := range c.pairs {
 		singles = append(singles, p.discretise(p.grid(1024)))
@@ -137,7 +142,8 @@ func (c *composition) discretise() (singles []lossDistribution, chernoff float64
 	return singles, chernoff
 }
 
-// bestTilt minimises the Chernoff bound on epsilon by golden-section search.
+// bestTilt returns the exponential tilt (see lossDistribution) that minimises the Chernoff bound on
+// epsilon, and that bound. It uses golden-section search.
 func (c *composition) bestTilt(singles []lossDistribution) (tilt, epsilon float64) {
 	bound := func(logTilt float64) float64 {
 		tilt := math.Exp(logTilt)
@@ -153,7 +159,7 @@ func (c *composition) bestTilt(singles []lossDistribution) (tilt, epsilon float6
 	}
 	best := b + (a-b)/math.Phi
 	epsilon = bound(best)
-	for math.Abs(b-a) > .02 { // the best point so far is nearer to a than to b
+	for math.Abs(b-a) > .02 { // Loop invariant: the best point so far is nearer to a than to b.
 		next := a + (b-a)/math.Phi
 		if e := bound(next); e < epsilon {
 			a, best, epsilon = best, next, e
@@ -164,17 +170,21 @@ func (c *composition) bestTilt(singles []lossDistribution) (tilt, epsilon float6
 	return math.Exp(best), epsilon
 }
 
-// grid returns the spacing for a distribution that composes the given number of steps. A spacing h
-// adds a variance of about h²/6 each time that distribution is used, and a variance v adds
-// v(1+tilt)/2 to epsilon. Each doubling of the steps gets an equal share of gridError.
+// grid returns the grid spacing for the privacy loss distribution of the given number of steps. The
+// spacing keeps the total error in epsilon near gridError.
+//
+// Rounding to a spacing h adds a variance of about h²/6 each time the distribution is used, and a
+// variance v adds v(1+tilt)/2 to epsilon. Distributions are composed by repeatedly doubling the
+// number of steps, and each doubling is allowed an equal share of gridError.
 func (c *composition) grid(steps float64) float64 {
 	shares := math.Log2(c.steps) + float64(len(c.pairs))
 	last := min(math.Sqrt(12*gridError/(shares*(1+c.tilt))), .05/c.tilt)
 	return math.Ldexp(1, math.Ilogb(last*math.Sqrt(steps/c.steps)))
 }
 
-// points returns the maximum length of a distribution that composes the given number of steps. A
-// distribution that is used more often gets more points, because its error counts each time.
+// points returns the maximum number of grid points for the privacy loss distribution of the given
+// number of steps. A distribution of few steps occurs many times in the total composition, and adds
+// its rounding error each time. Such a distribution therefore gets more points.
 func (c *composition) points(steps float64) int {
 	switch uses := c.steps / steps; {
 	case uses > 1<<17:

@@ -148,22 +148,30 @@ func tenths(i int) int64 {
 	return int64(12+i-fractions) * 10
 }
 
-// Prices returns a node's privacy costs in a job with the settings p (a fedavg.Privacy). The entry
-// price is charged once, for the noised row count and statistics. The round price is charged for
-// each training round. Audits recompute these prices, so they must never increase for the same
-// settings. With shared noise, they are valid only if the node's peers are honest.
+// Prices returns a node's privacy costs in a job with the settings p (a fedavg.Privacy). The first
+// result (entry) is charged once per job, for the noised row count and statistics. The second
+// (round) is charged for each training round. If the nodes of a masked sum each add only a share of
+// the noise, the costs are valid only if the other nodes are honest.
+//
+// Audits recompute these costs, so a change to this function must never increase them for the same
+// settings.
 func Prices(p mechanism.Privacy) (entry, round Price) {
 	round = Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
-	if p.Window > 0 { // the window's rows change, so each round counts them again
+	// A job with a window reads only the rows of recent days, and these rows change. Each round
+	// therefore counts them again, and the noised count costs privacy budget too.
+	if p.Window > 0 {
 		round = round.Add(Gaussian(p.CountNoise, 1))
 	}
 	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)), round
 }
 
-// Charges returns a job's worst-case prices, which hold even if no other party is honest, and the
-// maximum that a node may spend in the job. With shared noise, the prices count only the node's own
-// share of the noise. The budget then covers as many rounds as the job's epsilon allows when peers
-// are honest.
+// Charges is like Prices, but returns worst-case privacy costs, which hold even if no other party
+// is honest. It also returns the maximum that a node may spend in the job.
+//
+// The costs differ from Prices only if the nodes of a masked sum each add a share of the noise. The
+// cost of a round is then computed from the node's own share alone, so it is higher. The maximum is
+// adjusted to match: it covers the number of rounds that the job's epsilon allows when the other
+// nodes are honest.
 func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	entry, round = Prices(p)
 	budget = Budget(p.Epsilon, p.Delta)

@@ -9,7 +9,8 @@ import (
 const roundOffMargin = 1e-13
 
 // RDP returns the total epsilon of the events according to the Rényi accountant. It uses the same
-// orders as Price but does not round to its units, so a ledger can show up to 2^-32 more per step.
+// Rényi orders as Price. Unlike Price, it does not round each step's cost up to a multiple of
+// 2^-32, so a privacy ledger can show up to 2^-32 more per step.
 func RDP(delta float64, events ...Event) (float64, error) {
 	if err := checkDelta(delta); err != nil || len(events) == 0 {
 		return 0, err
@@ -56,8 +57,8 @@ func divergence(sigma, q, alpha float64) float64 {
 	default:
 		logMoment = logMomentFraction(sigma, q, alpha)
 	}
-	// The moment is often close to 1, where the error of its logarithm is absolute rather than
-	// relative, so add both kinds of margin.
+	// Add a safety margin for round-off. A relative margin is not enough, because the moment is
+	// often close to 1, and its logarithm is then near 0 but still has an absolute error.
 	logMoment = max(logMoment, 0)*(1+roundOffMargin) + alpha*4e-15
 	return min(logMoment/(alpha-1), unsampled)
 }
@@ -83,7 +84,9 @@ func logMomentFraction(sigma, q, alpha float64) float64 {
 	in, out := log(q), math.Log1p(-q)
 	split := sigma*sigma*(out-in) + .5
 	side := func(k, z float64) float64 {
-		if z < -farTail { // cancel the two large exponents analytically
+		// Far in the tail, the general formula would add a large positive and a large negative
+		// term. Use an equivalent formula in which the two terms have been cancelled algebraically.
+		if z < -farTail {
 			return alpha*out - split*split/(2*sigma*sigma) + logScaledTail(-z)
 		}
 		return k*in + (alpha-k)*out + k*(k-1)/(2*sigma*sigma) + math.Log(normalTail(-z))

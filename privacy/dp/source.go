@@ -14,7 +14,7 @@ type Source struct {
 	stream cipher.Stream
 	buffer [4096]byte
 	unread []byte // the unused tail of buffer
-	cover  *cover // cached for the most recent standard deviation
+	cover  *cover // sampling table for the last standard deviation used
 }
 
 // Secret returns a Source whose key comes from the operating system's secure random number

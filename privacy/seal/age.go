@@ -10,8 +10,8 @@ import (
 	"filippo.io/age"
 )
 
-// SealTo encrypts a plaintext to the given recipients, which are X25519 public keys in the age
-// format.
+// SealTo encrypts a plaintext with the age encryption format, so that any of the given recipients
+// can decrypt it. Each recipient is an X25519 public key in age's text form.
 func SealTo(plain []byte, recipients []string) ([]byte, error) { return sealTo(recipients, plain) }
 
 func parseRecipients(recipients []string) (to []age.Recipient, err error) {

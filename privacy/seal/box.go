@@ -40,7 +40,7 @@ func newBox(key []byte, rand io.Reader) (*Box, error) {
 func (b *Box) Sub(purpose string) *Box {
 	key, err := hkdf.Key(sha256.New, b.key, nil, "choir/box/v1/"+purpose, chacha20poly1305.KeySize)
 	if err != nil {
-		panic(err) // unreachable: HKDF allows this constant length
+		panic(err) // unreachable: the key length is a constant that HKDF supports
 	}
 	sub, err := newBox(key, b.rand)
 	if err != nil {
@@ -62,7 +62,7 @@ func (b *Box) AppendSeal(dst, aad, plain []byte) []byte {
 	nonce := dst[len(dst) : len(dst)+chacha20poly1305.NonceSizeX]
 	if _, err := io.ReadFull(b.rand, nonce); err != nil {
 		panic(fmt.Sprintf("seal: read random bytes: %v",
-			err)) // the operating system's generator never fails
+			err)) // the operating system's random source never fails
 	}
 	return b.aead.Seal(dst[:len(dst)+len(nonce)], nonce, plain, aad)
 }

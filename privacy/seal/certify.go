@@ -15,9 +15,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// issuerExtension marks an issuing certificate, which may certify only nodes. The extension is
-// critical, so software that does not know this constraint rejects the certificate. (OIDs under the
-// arc 2.25 need no registration.)
+// issuerExtension is the OID of the X.509 extension that marks a coordinator's issuing certificate,
+// which may sign only node certificates. The extension is critical, so software that does not
+// implement this restriction rejects the certificate. (OIDs under the arc 2.25 need no
+// registration.)
 var issuerExtension = asn1.ObjectIdentifier{2, 25, 1737461, 9281, 1}
 
 // Root is a federation's root key and its certificate.
@@ -79,8 +80,9 @@ func (r *Root) Certify(
 	return [][]byte{cert.Raw}, nil
 }
 
-// CertifyIssuer returns a coordinator's issuing certificate, which may certify only nodes. key must
-// be separate from the coordinator's identity key.
+// CertifyIssuer returns an issuing certificate for a coordinator. This is an intermediate CA
+// certificate that may sign only node certificates. key must differ from the key that identifies
+// the coordinator itself.
 func (r *Root) CertifyIssuer(
 	name string, key ed25519.PublicKey, now time.Time, life time.Duration,
 ) ([]byte, error) {
@@ -152,7 +154,8 @@ func serial(t *x509.Certificate, key ed25519.PublicKey) *big.Int {
 	w.Int(t.NotBefore.UnixNano())
 	w.Int(t.NotAfter.UnixNano())
 	sum := sha256.Sum256(w.Buf)
-	sum[0] = sum[0]&0x3f | 0x40 // make it positive and of fixed length
+	// Fix the top two bits, so that every serial number is positive and has the same length.
+	sum[0] = sum[0]&0x3f | 0x40
 	return new(big.Int).SetBytes(sum[:16])
 }
 

@@ -10,14 +10,17 @@ import (
 	"time"
 )
 
-// VerifyChain verifies a certificate chain, leaf first, and returns the identity of its holder.
-// People and coordinators are certified directly by a root. Nodes are certified by an issuer, which
-// may certify only nodes and has no identity of its own. Cross certificates may follow, for
-// verifiers that know only an earlier root. The root and all certificates that are used must be
-// valid at the time now. Errors wrap ErrForeign, ErrExpired or ErrRole.
+// VerifyChain verifies a certificate chain, leaf first, and returns the identity of its holder. The
+// root and all certificates that are used must be valid at the time now. Errors wrap ErrForeign,
+// ErrExpired or ErrRole.
 //
-// The rules are implemented here because the standard library's verifier knows neither roles nor
-// the issuer constraint.
+// The certificates of people and coordinators are signed directly by a root. A node's certificate
+// is signed by an issuer, an intermediate CA that may certify only nodes and has no identity of its
+// own. If the root key has been rotated, the chain may end with cross certificates, in which each
+// old root certifies the next. They let a verifier that has only an old root accept the chain.
+//
+// The standard library's verifier supports neither roles nor the restriction on issuers, so the
+// rules are implemented here.
 func VerifyChain(chain [][]byte, root *x509.Certificate, now time.Time) (Identity, error) {
 	certs, err := parseAll(chain)
 	if err != nil {
@@ -78,8 +81,9 @@ func verifyChain(
 	return id, nil
 }
 
-// splitChain splits a chain into the holder's certificates (the leaf, and the issuing certificate
-// if there is one) and the cross certificates.
+// splitChain splits a certificate chain into two parts. The first is the leaf, followed by its
+// issuing certificate if there is one. The second holds the cross certificates, in which an old
+// root certifies the root that replaced it.
 func splitChain(certs []*x509.Certificate) (holder, crosses []*x509.Certificate, err error) {
 	for i, c := range certs {
 		_, cross := successor(c)
@@ -100,9 +104,10 @@ func splitChain(certs []*x509.Certificate) (holder, crosses []*x509.Certificate,
 	return holder, crosses, nil
 }
 
-// authority returns the certificate that signed cert: either the known root, or the cross
-// certificate of a later root. If neither signed it, authority returns the known root, so that the
-// caller's signature check fails.
+// authority returns the CA certificate whose key signed cert. This is either the given root or,
+// after a root key rotation, one of the cross certificates that lead from that root to newer roots.
+// If none of them signed cert, authority returns the given root, so that the caller's signature
+// check fails.
 func authority(
 	cert *x509.Certificate, crosses []*x509.Certificate, root *x509.Certificate, now time.Time,
 ) *x509.Certificate {

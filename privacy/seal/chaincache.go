@@ -14,7 +14,7 @@ import (
 // verified again. The zero value is an empty cache, and a nil *Known caches nothing. It is safe for
 // concurrent use.
 type Known struct {
-	mu     sync.Mutex // guards chains
+	mu     sync.Mutex // guards the chains map
 	chains map[[32]byte]cachedChain
 }
 
@@ -95,7 +95,9 @@ func (k *Known) verify(chain [][]byte, parse func() ([]*x509.Certificate, error)
 func chainKey(chain [][]byte, roots []*x509.Certificate) [32]byte {
 	h := sha256.New()
 	part := func(b []byte) {
-		sum := sha256.Sum256(b) // fixed-length parts make the encoding unambiguous
+		// Hash each certificate separately, so that all parts of the cache key have the same length
+		// and their boundaries are unambiguous.
+		sum := sha256.Sum256(b)
 		h.Write(sum[:])
 	}
 	for _, der := range chain {

@@ -37,8 +37,8 @@ func (c *Credential) check() error {
 	return nil
 }
 
-// credentialFile is the name of a credential's file. It is also the key purpose and the
-// authenticated data with which the file is encrypted.
+// credentialFile is the name of the file that stores a Credential. The same string is used to
+// derive the file's encryption key (see Box.Sub), and as the associated data of the encryption.
 const credentialFile = "credential"
 
 // Save encrypts the credential with box, and writes it to a file with mode 0600 in dir.

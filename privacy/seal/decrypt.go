@@ -10,9 +10,9 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// After its header, an age file has a nonce, followed by chunks that each have an authentication
-// tag. Only the last chunk may be short, and it may be empty only if it is the only chunk (see
-// "Payload" in the age specification).
+// Sizes in the age encryption format. After its header, an encrypted file has a nonce, followed by
+// chunks that each have an authentication tag. Only the last chunk may be shorter than ageChunk. It
+// may be empty only if it is the only chunk (see "Payload" in the age specification).
 const (
 	ageNonce = 16
 	ageChunk = 64 << 10
@@ -29,8 +29,9 @@ type Opened struct {
 	err    error // the first error, including io.EOF
 }
 
-// OpenPieces is the streaming form of OpenFrom. It decrypts a ciphertext of the given size, using
-// the first of the keys that is a recipient. It never reads beyond that size.
+// OpenPieces is the streaming form of OpenFrom. It returns a reader that decrypts a ciphertext of
+// the given size, and never reads beyond that size. It tries the keys in order, and uses the first
+// one to which the data was encrypted.
 func OpenPieces(sealed io.Reader, size int64, keys ...*EpochKey) (*Opened, error) {
 	start := make([]byte, min(max(size, 0), maxHeader))
 	if _, err := io.ReadFull(sealed, start); err != nil {
@@ -96,7 +97,9 @@ func (o *Opened) Read(b []byte) (n int, err error) {
 		o.err = damaged(fmt.Errorf("the data ends %d bytes too early", o.left))
 	case err == io.EOF:
 		o.err = io.EOF
-	case err != nil: // use %v: with %w, the error could be mistaken for end of file
+	// Format err with %v rather than wrapping it with %w. A caller could otherwise mistake the
+	// error for the end of the file.
+	case err != nil:
 		o.err = damaged(fmt.Errorf("a chunk is missing or failed authentication: %v", err))
 	}
 	return n, o.err

@@ -36,8 +36,8 @@ func UpdateHash() hash.Hash {
 	return h
 }
 
-// envelopeMessage returns the signed message that binds an update to its recipients, which must be
-// sorted.
+// envelopeMessage returns the bytes that a node signs to state who may decrypt its update: the
+// update's digest and the recipients' public keys. The recipients must be sorted.
 func envelopeMessage(digest [32]byte, recipients []string) []byte {
 	var w canon.Writer
 	w.Fixed(digest[:])
@@ -51,10 +51,10 @@ func envelopeMessage(digest [32]byte, recipients []string) []byte {
 // envelopeVersion is the format version at the start of an envelope's plaintext.
 const envelopeVersion = 1
 
-// SealUpdate signs and encrypts an update. It signs the payload's digest, signs the digest again
-// together with the deduplicated recipients, and encrypts the payload and both signatures to those
-// recipients. The returned digest is the payload's UpdateDigest. SealUpdate does not retain
-// payload.
+// SealUpdate signs an update and encrypts it to the given recipients, ignoring duplicates. The
+// envelope contains the payload and two signatures. One signature covers the payload's digest, and
+// the other covers the digest together with the recipients. The returned digest is the payload's
+// UpdateDigest. SealUpdate does not retain payload.
 func SealUpdate(
 	payload []byte, key ed25519.PrivateKey, recipients []string,
 ) (envelope []byte, digest [32]byte, err error) {
@@ -88,9 +88,9 @@ func envelopeHead(recipients []string, signature, envelope []byte, payload int) 
 // SignedUpdate is a decrypted envelope whose signatures have not been verified yet. The payload
 // names the signer, so the caller decodes the payload first and then calls Verify.
 type SignedUpdate struct {
-	Payload    []byte   // owned by the holder of the SignedUpdate
+	Payload    []byte   // the decrypted update; the caller may keep or modify it
 	Digest     [32]byte // UpdateDigest of Payload
-	recipients []string // sorted, without duplicates
+	recipients []string // public keys of the recipients, sorted and unique
 	signature  []byte   // signature over the digest
 	envelope   []byte   // signature over the digest and the recipients
 	opener     string   // the recipient whose key decrypted the envelope
@@ -111,8 +111,8 @@ func DecryptUpdate(envelope []byte, key *EpochKey) (*SignedUpdate, error) {
 	return u, nil
 }
 
-// decodeEnvelope decodes the plaintext of an envelope. It does not set opener. The result shares
-// memory with plain.
+// decodeEnvelope decodes the plaintext of an envelope. The caller must set the result's opener
+// field to the recipient whose key decrypted the envelope. The result shares memory with plain.
 func decodeEnvelope(plain []byte) (*SignedUpdate, error) {
 	r := canon.NewReader(plain)
 	u, err := readEnvelopeHead(r)

@@ -9,8 +9,8 @@ import (
 	"filippo.io/age"
 )
 
-// EpochKey is a coordinator's short-lived decryption key for one epoch. Once the key is destroyed,
-// data that was encrypted to it can no longer be decrypted with it.
+// EpochKey is a short-lived key with which a coordinator decrypts updates. Destroying the key
+// removes that coordinator's ability to decrypt the data that was encrypted to it.
 type EpochKey struct {
 	Epoch uint64
 	id    *age.X25519Identity
@@ -47,7 +47,7 @@ func DecodeEpochKey(b []byte) (*EpochKey, error) {
 	return &EpochKey{epoch, id}, nil
 }
 
-// Recipient returns the public key as an age recipient string.
+// Recipient returns the public key in the text form of the age encryption format (age1…).
 func (k *EpochKey) Recipient() string { return k.id.Recipient().String() }
 
 const domainEpoch = "choir/epoch/v1"

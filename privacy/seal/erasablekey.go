@@ -14,7 +14,7 @@ func (b *Box) NewKey() []byte {
 	key := make([]byte, chacha20poly1305.KeySize)
 	if _, err := io.ReadFull(b.rand, key); err != nil {
 		panic(fmt.Sprintf("seal: read random bytes: %v",
-			err)) // the operating system's generator never fails
+			err)) // the operating system's random source never fails
 	}
 	return key
 }

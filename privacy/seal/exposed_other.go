@@ -12,9 +12,9 @@ func isExposed(_ *os.File, info fs.FileInfo) (bool, error) {
 	return exposed(info.Mode().Perm(), owner(info), os.Geteuid()), nil
 }
 
-// exposed reports whether other users may read or write a file. If root owns the file and this
-// process runs as another user, group read access is allowed, because Kubernetes mounts Secrets
-// this way.
+// exposed reports whether other users may read or write a file. There is one exception: a file that
+// root owns may be readable by its group, unless this process runs as root. Kubernetes mounts
+// Secrets with such permissions.
 func exposed(mode fs.FileMode, owner, self int) bool {
 	if owner == 0 && self != 0 {
 		return mode&0o037 != 0

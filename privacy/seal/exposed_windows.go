@@ -32,13 +32,16 @@ func isExposed(f *os.File, _ fs.FileInfo) (bool, error) {
 	return admitsOthers(d, user)
 }
 
-// admitsOthers reports whether anyone has access other than the user, the system account and
-// administrators. The last two, like root, can always obtain access. Deny entries are ignored, so
-// they do not cancel entries that grant access.
+// admitsOthers reports whether a file's access control list (ACL) grants access to anyone except
+// the user, the system account and administrators. The system account and administrators are
+// allowed because, like root on Unix, they can always obtain access. ACL entries that deny access
+// are ignored, so they do not cancel entries that grant it.
 func admitsOthers(d *windows.SECURITY_DESCRIPTOR, user *windows.SID) (bool, error) {
 	list, _, err := d.DACL()
 	if errors.Is(err, windows.ERROR_OBJECT_NOT_FOUND) || err == nil && list == nil {
-		return true, nil // without an ACL, as on FAT, everyone has full access
+		// A file without an access control list, as on a FAT file system, is accessible to
+		// everyone.
+		return true, nil
 	} else if err != nil {
 		return false, err
 	}

@@ -21,7 +21,8 @@ func WriteParts(path string, parts ...[]byte) error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	defer os.Remove(f.Name()) // no effect after the rename
+	// Remove the temporary file on failure. After a successful rename, this does nothing.
+	defer os.Remove(f.Name())
 	for _, part := range parts {
 		if err == nil {
 			_, err = f.Write(part)

@@ -63,7 +63,9 @@ type Identity struct {
 	Name        string
 	Key         ed25519.PublicKey
 	Certificate *x509.Certificate
-	Root        string // fingerprint of the root that certified the holder or the holder's issuer
+	// Root is the fingerprint of the root certificate to which this identity's certificate chain
+	// leads.
+	Root string
 }
 
 // Fingerprint returns the SHA-256 of a DER certificate in hexadecimal, for people to compare.
@@ -81,8 +83,8 @@ func NewKey(rand io.Reader) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// clusterPattern and namePattern match the names that certificates may contain. They are safe in
-// URIs, file names and logs.
+// clusterPattern and namePattern match the federation names and holder names that certificates may
+// contain. Such names are safe to use in URIs, file names and logs.
 var (
 	clusterPattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
 	namePattern    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
@@ -117,8 +119,8 @@ func checkNames(cluster string, role Role, name string) error {
 	return nil
 }
 
-// identity returns the holder of a leaf certificate. The URI must have exactly the form that
-// identityURI returns.
+// identity extracts the role and name of the holder from a leaf certificate's URI. The URI must
+// have exactly the form choir://cluster/role/name that identityURI returns.
 func identity(leaf *x509.Certificate, cluster string) (Identity, error) {
 	key, ok := leaf.PublicKey.(ed25519.PublicKey)
 	if !ok || leaf.IsCA || len(leaf.URIs) != 1 || leaf.URIs[0].Scheme != "choir" {

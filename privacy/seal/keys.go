@@ -24,17 +24,23 @@ var ErrUnseal = errors.New("the data key is protected with a different unseal mo
 // ErrPassphrase is returned if a passphrase does not decrypt a data key.
 var ErrPassphrase = errors.New("the passphrase is wrong, or the file is damaged")
 
-// ErrKeyLost is returned if a directory contains encrypted data whose data key is missing. Its text
-// follows the path of the key file.
+// ErrKeyLost is returned if a directory contains encrypted data, but the key that decrypts the data
+// is missing. The error's text is a sentence fragment, which is printed after the path of the key
+// file.
 var ErrKeyLost = errors.New("is missing")
 
-// UnsealMode selects how a directory's data key is protected.
+// UnsealMode selects how a directory's data key is protected. The data key encrypts the data that
+// is stored in the directory.
 type UnsealMode string
 
-// The ways to protect a data key. With UnsealFile, a key file unlocks the data key, so the machine
-// can restart unattended. This protects a discarded disk if the key file is stored elsewhere, but
-// does not protect a stolen machine. With UnsealCredential, another system, such as systemd with a
-// TPM, provides an age identity. With UnsealPassphrase, a passphrase is required at each start.
+// The ways to protect a data key, the key that encrypts a directory's data:
+//
+//   - With UnsealFile, a key file decrypts the data key, so the machine can restart unattended.
+//     This protects a discarded disk if the key file is stored elsewhere, but does not protect a
+//     stolen machine.
+//   - With UnsealCredential, another system, such as systemd with a TPM, provides the private key
+//     (in the age format) that decrypts the data key.
+//   - With UnsealPassphrase, a passphrase is required at each start.
 const (
 	UnsealFile       UnsealMode = "file"
 	UnsealCredential UnsealMode = "systemd-credential"
@@ -49,8 +55,8 @@ func UnsealModes() []UnsealMode {
 // Unseal holds the mode and the secret with which data keys are unlocked.
 type Unseal struct {
 	Mode UnsealMode
-	// Secret is the text of an age identity, or a passphrase. It is empty for UnsealFile, which
-	// reads a key file in the directory.
+	// Secret is a private key in the age encryption format for UnsealCredential, or the passphrase
+	// for UnsealPassphrase. It is empty for UnsealFile, which reads a key file in the directory.
 	Secret string
 	// Work is the scrypt work factor (log2 of N) for new passphrases. 0 means 17; other values are
 	// for tests.
@@ -72,14 +78,18 @@ func OpenKeys(dir string, rand io.Reader) (*Box, error) {
 	return Unseal{Mode: UnsealFile}.Open(dir, rand)
 }
 
-// KeyLost detects a missing data key. It returns an error that wraps ErrKeyLost if the key
-// directory (keys) has no data key although the data directory (dir) contains encrypted files. The
-// remaining arguments are the fs.Glob patterns of those files. A newly created key could not
-// decrypt the files, and would hide the loss.
+// KeyLost detects that the key for a directory's encrypted files has been lost. Without this check,
+// a new key would be created, which could not decrypt the files and would hide the loss.
+//
+// The keys argument is the directory that should contain data.key, and dir is the data directory.
+// The remaining arguments are fs.Glob patterns for the encrypted files in dir. The error wraps
+// ErrKeyLost if a file matches although data.key does not exist.
 func KeyLost(keys, dir string, files ...string) error {
 	path := filepath.Join(keys, "data.key")
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return nil // opening the key will report any other problem
+		// The key file exists, or Lstat failed for another reason. Any such problem is reported
+		// later, when the key is opened.
+		return nil
 	}
 	for _, pattern := range files {
 		found, err := fs.Glob(os.DirFS(dir), pattern)
@@ -94,9 +104,10 @@ func KeyLost(keys, dir string, files ...string) error {
 	return nil
 }
 
-// Open unlocks the data key of a directory, creating the key if there is none, and returns a Box
-// that uses it. The file data.key contains the key, encrypted with age. With UnsealFile, the file
-// unseal.key contains the age identity that decrypts it. Both files have mode 0600.
+// Open unlocks the key that encrypts a directory's data, and returns a Box that uses it. It creates
+// the key if there is none. The key is stored in the file data.key, encrypted in the age format.
+// With UnsealFile, the file unseal.key contains the private key that decrypts data.key. Both files
+// have mode 0600.
 func (u Unseal) Open(dir string, rand io.Reader) (*Box, error) {
 	if err := osfile.MkdirAll(dir); err != nil {
 		return nil, fmt.Errorf("open keys: %w", err)
@@ -128,14 +139,15 @@ func (u Unseal) Open(dir string, rand io.Reader) (*Box, error) {
 	return box, nil
 }
 
-// ageLock holds the age recipient that encrypts a data key, and the identity that decrypts it.
+// ageLock holds the keys that encrypt and decrypt the file data.key. The age encryption library
+// calls the encryption key a recipient, and the decryption key an identity.
 type ageLock struct {
 	to age.Recipient
 	by age.Identity
 }
 
-// lock returns the ageLock for u's mode. With UnsealFile, it creates the identity if there is no
-// data key yet.
+// lock returns the keys that encrypt and decrypt a directory's data.key file in the mode u.Mode.
+// With UnsealFile, it creates the key file unseal.key if neither file exists yet.
 func (u Unseal) lock(dir string) (ageLock, error) {
 	switch u.Mode {
 	case UnsealFile:
@@ -210,8 +222,8 @@ func (u Unseal) unwrap(dir string, wrapped []byte, by age.Identity) ([]byte, err
 	return nil, fmt.Errorf("open %s: %w: the file is damaged: %w", path, ErrSealed, err)
 }
 
-// usesPassphrase and usesIdentity report how a file is encrypted, based on the first stanza of its
-// age header.
+// usesPassphrase and usesIdentity report whether a file in the age format was encrypted with a
+// passphrase or to a public key. They look only at the start of the file's header.
 func usesPassphrase(wrapped []byte) bool {
 	return bytes.HasPrefix(wrapped, []byte(ageIntro+"-> scrypt "))
 }
@@ -272,9 +284,10 @@ func Reseal(dir string, from, to Unseal) error {
 	return shred.File(unseal)
 }
 
-// resealLock is like Unseal.lock, for a directory whose data key is currently protected with
-// another mode. With UnsealFile, it creates the age identity if it is missing. If the identity
-// already exists, an interrupted Reseal left it behind, and it is reused.
+// resealLock returns the keys that will encrypt and decrypt data.key after Reseal has switched to
+// the mode u.Mode. With UnsealFile, it creates the key file at the given path. Unlike Unseal.lock,
+// it does so even though data.key exists. If an interrupted Reseal has already created the key
+// file, that file is reused.
 func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	if u.Mode != UnsealFile {
 		return u.lock(filepath.Dir(unseal))
@@ -289,7 +302,8 @@ func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	return ageLock{id.Recipient(), id}, nil
 }
 
-// openUnseal reads the age identity at path, or creates one if there is no data key yet.
+// openUnseal reads the private key at path, which decrypts the data key file at the second path
+// (data). If neither file exists yet, it creates a new private key.
 func openUnseal(path, data string) (*age.X25519Identity, error) {
 	id, err := readUnseal(path)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -328,7 +342,8 @@ func makeUnseal(path string) (*age.X25519Identity, error) {
 	return id, WriteFile(path, []byte(id.String()+"\n"))
 }
 
-// parseIdentity reads a file with one identity, as written by age-keygen.
+// parseIdentity parses a file that contains exactly one private key, as written by the age-keygen
+// tool.
 func parseIdentity(text []byte) (*age.X25519Identity, error) {
 	ids, err := age.ParseIdentities(bytes.NewReader(text))
 	if err != nil || len(ids) != 1 {

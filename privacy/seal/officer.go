@@ -9,9 +9,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// A certificate alone does not make someone an officer. The federation must also know the officer's
-// key, either from its genesis record or from a statement signed by the root. An attacker who later
-// obtains the root key therefore cannot act as an officer without leaving a record.
+// A certificate alone does not make someone a privacy officer. The officer's key must also be
+// recorded, either when the federation is created (in the genesis record) or later in a statement
+// signed by the root key. An attacker who later obtains the root key therefore cannot act as an
+// officer without leaving a record.
 
 const domainOfficer = "choir/officer/v1"
 
@@ -27,8 +28,9 @@ func admissionMessage(cluster string, key, replaces [32]byte, name string) []byt
 	return w.Buf
 }
 
-// AdmitOfficer signs a statement that admits an officer's key, given its fingerprint. If the
-// replaces argument is not zero, the statement also retires the key with that fingerprint.
+// AdmitOfficer signs a statement that makes the holder of a key a privacy officer. The key argument
+// is that key's fingerprint. If the replaces argument is not zero, it is the fingerprint of an
+// earlier officer key, which the statement retires.
 func (r *Root) AdmitOfficer(key, replaces [32]byte, name string) []byte {
 	return Sign(r.key, domainOfficer, admissionMessage(r.cert.Subject.CommonName, key, replaces, name))
 }

@@ -15,10 +15,10 @@ import (
 // each guess takes about a second.
 const rootWorkFactor = 18
 
-// WriteRootKey writes a root to a file with mode 0600, encrypted with age and a passphrase. The
-// operator should keep the file, because anyone who can decrypt it can issue any certificate. work
-// is the scrypt work factor (log2 of N), from 1 to 18; 0 means 18. Only tests should use less than
-// 18.
+// WriteRootKey writes the root key and certificate to a file with mode 0600, encrypted with a
+// passphrase in the age format. The operator must keep the file safe, because anyone who can
+// decrypt it can issue any certificate. work is the scrypt work factor (log2 of N), from 1 to 18; 0
+// means 18. Only tests should use less than 18.
 func WriteRootKey(path string, root *Root, passphrase string, work int) error {
 	to, err := age.NewScryptRecipient(passphrase)
 	if err != nil {

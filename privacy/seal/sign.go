@@ -6,8 +6,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// signedMessage returns the bytes to sign: the length-prefixed domain, followed by msg. Messages in
-// different domains are therefore never equal.
+// signedMessage returns the bytes to sign: the length of the domain string, the domain string, and
+// msg. The domain names the signature's purpose, so a signature for one purpose is never valid for
+// another.
 func signedMessage(domain string, msg []byte) []byte {
 	var w canon.Writer
 	w.String(domain)
@@ -92,8 +93,9 @@ func joinMessage(token, name, address string, key, issuer []byte) []byte {
 	return w.Buf
 }
 
-// ProveJoin signs a new coordinator's request to join with the coordinator's identity key. issuer
-// is the public key with which it will certify nodes.
+// ProveJoin signs a new coordinator's request to join the federation. key is the private key that
+// identifies the coordinator. issuer is the public half of a second key, with which the coordinator
+// will sign node certificates.
 func ProveJoin(
 	key ed25519.PrivateKey, token, name, address string, issuer ed25519.PublicKey,
 ) []byte {

@@ -20,17 +20,19 @@ var (
 	ErrBadIdentity = errors.New("not an age identity")
 )
 
-// Lock specifies who can decrypt a stream, such as a backup: either the holders of age identities,
-// or anyone who knows a passphrase. Set exactly one of Recipients and Passphrase.
+// Lock specifies who can decrypt a stream, such as a backup: either the holders of certain private
+// keys, or anyone who knows a passphrase. Set exactly one of Recipients and Passphrase.
 type Lock struct {
-	Recipients []string // age public keys (age1…)
+	Recipients []string // public keys in the age encryption format (age1…)
 	Passphrase string
 	Work       int // scrypt work factor (log2 of N); 0 means 18, other values are for tests
 }
 
 // Unlock holds the secret that decrypts a stream. Set exactly one of its fields.
 type Unlock struct {
-	Identities string // the text of an age identity file: lines with AGE-SECRET-KEY-1…
+	// Identities is the text of a private key file in the age encryption format. Each key is a line
+	// that starts with AGE-SECRET-KEY-1.
+	Identities string
 	Passphrase string
 }
 

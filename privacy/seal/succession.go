@@ -19,15 +19,17 @@ import (
 // certificate. These two certificates form a link, and a sequence of links leads from any earlier
 // root to the current root.
 
-// successorExtension marks a cross certificate, which identifies the next root and grants no other
-// role.
+// successorExtension is the OID of the X.509 extension that marks a cross certificate. When the
+// root key is rotated, the old root signs such a certificate to identify the new root. The
+// certificate grants no other role.
 var successorExtension = asn1.ObjectIdentifier{2, 25, 1737461, 9281, 2}
 
-// maxLinks is the maximum number of root rotations that a chain may span. It keeps untrusted chains
-// cheap to verify.
+// maxLinks is the maximum number of root key rotations that one certificate chain may span. It
+// limits the work of verifying a chain from an untrusted peer.
 const maxLinks = 32
 
-// CertifySuccessor returns the cross certificate for the next root of the same federation.
+// CertifySuccessor returns a cross certificate, in which this root certifies the root that replaces
+// it in a key rotation. Both roots must belong to the same federation.
 func (r *Root) CertifySuccessor(next *x509.Certificate, now time.Time) ([]byte, error) {
 	key, ok := next.PublicKey.(ed25519.PublicKey)
 	if own := r.cert.Subject.CommonName; !ok || next.Subject.CommonName != own {
@@ -47,8 +49,9 @@ func (r *Root) CertifySuccessor(next *x509.Certificate, now time.Time) ([]byte, 
 	return cert.Raw, nil
 }
 
-// successor returns the fingerprint of the root that a cross certificate names. ok is false for
-// other certificates.
+// successor returns the fingerprint of the new root that a cross certificate certifies. (An old
+// root issues a cross certificate when the root key is rotated.) ok is false if cert is not a cross
+// certificate.
 func successor(cert *x509.Certificate) (fingerprint string, ok bool) {
 	i := slices.IndexFunc(cert.Extensions,
 		func(e pkix.Extension) bool { return e.Id.Equal(successorExtension) })
@@ -83,11 +86,12 @@ func ParseRoot(der []byte) (*x509.Certificate, error) {
 // Lineage is the sequence of a federation's root certificates, oldest first. Each root is certified
 // by its predecessor.
 type Lineage struct {
-	roots   []*x509.Certificate
-	crosses []*x509.Certificate // crosses[i] is roots[i]'s certificate for roots[i+1]
+	roots []*x509.Certificate
+	// crosses[i] is the cross certificate in which roots[i] certifies its replacement, roots[i+1].
+	crosses []*x509.Certificate
 }
 
-// LineageFrom returns the lineage of a federation with only one known root.
+// LineageFrom returns a Lineage (a history of root certificates) that contains only the given root.
 func LineageFrom(root *x509.Certificate) Lineage {
 	return Lineage{roots: []*x509.Certificate{root}}
 }
@@ -101,8 +105,9 @@ func (l Lineage) Roots() []*x509.Certificate { return slices.Clone(l.roots) }
 // Len returns the number of roots.
 func (l Lineage) Len() int { return len(l.roots) }
 
-// Succeed returns the lineage with a new root appended. The cross argument must be the cross
-// certificate that the current root issued for the new root, and must be valid at the given time.
+// Succeed returns a copy of the lineage with a new root certificate appended, as after a root key
+// rotation. The cross argument is the certificate in which the current root certifies the new root.
+// It must be valid at the given time.
 func (l Lineage) Succeed(cross, root []byte, now time.Time) (Lineage, error) {
 	next, err := ParseRoot(root)
 	if err != nil {
@@ -138,8 +143,8 @@ func (l Lineage) succeed(cross, next *x509.Certificate, now time.Time) (Lineage,
 	return Lineage{append(slices.Clone(l.roots), next), append(slices.Clone(l.crosses), cross)}, nil
 }
 
-// verifyCross checks that the first certificate is a valid cross certificate issued by the given
-// root.
+// verifyCross checks that the first argument is a valid cross certificate, signed by the root in
+// the second argument. A root issues a cross certificate to certify the root that replaces it.
 func verifyCross(cross, by *x509.Certificate, now time.Time) error {
 	if err := verifyLink(cross, by, now); err != nil {
 		return fmt.Errorf("cross certificate: %w", err)
@@ -151,8 +156,9 @@ func verifyCross(cross, by *x509.Certificate, now time.Time) error {
 	return nil
 }
 
-// Crosses returns the cross certificates, newest first. Append them to a certificate chain for
-// verifiers that know only an earlier root.
+// Crosses returns the cross certificates, in which each root certifies its replacement, newest
+// first. Append them to a certificate chain, so that a peer that has only an earlier root can
+// verify the chain.
 func (l Lineage) Crosses() (out [][]byte) {
 	for _, c := range slices.Backward(l.crosses) {
 		out = append(out, c.Raw)
@@ -182,9 +188,9 @@ func (l Lineage) Row() (out [][]byte) {
 	return out
 }
 
-// Recall parses the result of Lineage.Row, for a lineage that was verified earlier. It checks the
-// signatures again, but not whether the certificates are still valid, because an old link may have
-// expired.
+// Recall parses the result of Lineage.Row. Use it only for a history of root certificates that was
+// verified earlier. It checks the signatures again, but accepts certificates that have expired
+// since the root was rotated.
 func Recall(certificates ...[]byte) (Lineage, error) {
 	certs, err := parseAll(certificates)
 	if err != nil || len(certs)%2 == 0 {
@@ -201,8 +207,9 @@ func Recall(certificates ...[]byte) (Lineage, error) {
 	return l, nil
 }
 
-// Learn returns the lineage extended by every newer root that the cross certificates in certs lead
-// to, starting from the current root. It ignores all other certificates.
+// Learn returns the lineage extended by any newer root certificates in certs. A root is added only
+// if certs also contains a valid cross certificate for it from the preceding root. All other
+// certificates are ignored.
 func (l Lineage) Learn(certs []*x509.Certificate, now time.Time) Lineage {
 	for range min(len(certs), maxLinks) {
 		next, ok := l.step(certs, now)
@@ -264,7 +271,9 @@ func (l Lineage) verify(certs []*x509.Certificate, now time.Time) (id Identity, 
 			return got, nil
 		}
 		if i == len(l.roots)-1 || errors.Is(err, ErrForeign) {
-			err = why // prefer an error that is more specific than ErrForeign
+			// ErrForeign may only mean that the chain belongs to another root in the lineage, so
+			// replace it with the error for this older root.
+			err = why
 		}
 	}
 	return id, err

@@ -8,8 +8,8 @@ import (
 
 const domainTime = "choir/time/v1"
 
-// SignTime returns a coordinator's signature over its current time, in Unix milliseconds, and the
-// nonce of the requesting node.
+// SignTime signs a coordinator's response to a node's request for the current time. The signature
+// covers the time, in Unix milliseconds, and the nonce from the request.
 func SignTime(key ed25519.PrivateKey, nonce []byte, timeMS int64) []byte {
 	return Sign(key, domainTime, timeMessage(nonce, timeMS))
 }

@@ -11,9 +11,10 @@ import (
 )
 
 // ServerTLS returns the TLS configuration for a coordinator's listener. A client certificate is
-// optional, because enrolling nodes have none. If a client presents one, it must be valid and pass
-// the check callback, which is responsible for revocation. The server sends all its roots after its
-// own certificate, for clients that know only a fingerprint or an earlier root.
+// optional, because enrolling nodes have none. If a client presents a certificate, it must be valid
+// and pass the check callback, which must reject revoked certificates. The server sends all of the
+// federation's root certificates after its own, for clients that have only a root's fingerprint or
+// an earlier root.
 //
 // The now and check callbacks are called at each handshake. The check callback must not be nil. It
 // runs before the client has proved possession of its key, so it must have no side effects.
@@ -22,9 +23,11 @@ func ServerTLS(
 ) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: protos, Time: now,
-		Certificates:           []tls.Certificate{cred.tls(roots.Certificates()...)},
-		ClientAuth:             tls.RequestClientCert,
-		SessionTicketsDisabled: true, // a resumed session would not be checked again
+		Certificates: []tls.Certificate{cred.tls(roots.Certificates()...)},
+		ClientAuth:   tls.RequestClientCert,
+		// Disable session resumption, because the client's certificate would not be checked again
+		// in a resumed session.
+		SessionTicketsDisabled: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if cs.NegotiatedProtocol == "" {
 				return fmt.Errorf("no application protocol was negotiated")
@@ -41,16 +44,19 @@ func ServerTLS(
 	}
 }
 
-// ClientTLS returns the TLS configuration for connecting to a coordinator. The client presents the
-// credential unless it is nil. It accepts only a coordinator of the federation. If the want
-// callback is not nil, it must also accept the coordinator's identity.
+// ClientTLS returns the TLS configuration for connecting to a coordinator. If cred is not nil, it
+// is used as the client certificate. The handshake succeeds only if the server is a coordinator of
+// the federation. The optional want callback receives the coordinator's identity, and can reject it
+// by returning an error.
 func ClientTLS(
 	cred *Credential, root *x509.Certificate, now func() time.Time, proto string,
 	want func(Identity) error,
 ) *tls.Config {
 	c := &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{proto}, Time: now,
-		InsecureSkipVerify: true, // no host name check; VerifyConnection checks the chain and the role
+		// Skip the standard verification, including the host name check. VerifyConnection checks
+		// the server's certificate chain and role instead.
+		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			return verifyServer(cs, root, now(), proto, want)
 		},
@@ -100,15 +106,18 @@ func verifyServer(
 	return nil
 }
 
-// PinnedTLS returns the TLS configuration for enrolment, when the client has no certificate and
-// knows only the fingerprint of a current or earlier root. If the learn callback is not nil, it is
-// called with the sequence of roots that starts at that root.
+// PinnedTLS returns the TLS configuration for enrolment. At that point the client has no
+// certificate, and has only the fingerprint of a current or earlier root certificate. If the learn
+// callback is not nil, it receives that root certificate and all newer roots that the server proves
+// to have replaced it.
 func PinnedTLS(
 	fingerprint string, now func() time.Time, proto string, learn func(Lineage),
 ) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{proto}, Time: now,
-		InsecureSkipVerify: true, // VerifyConnection checks the chain up to the pinned root
+		// Skip the standard verification. VerifyConnection instead checks that the server's
+		// certificate chain leads to the root with the given fingerprint.
+		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if intercepted(cs) {
 				return ErrIntercepted

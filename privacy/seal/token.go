@@ -28,7 +28,7 @@ var (
 
 const (
 	tokenPrefix = "choir-token-1."
-	tokenSecret = 32 // bytes
+	tokenSecret = 32 // length of a token's secret in bytes
 )
 
 // Token is the enrolment token that a new node receives. It contains the coordinators' addresses,
@@ -40,12 +40,12 @@ type Token struct {
 	Addresses []string
 	Labels    map[string]string
 	Role      Role
-	Expires   time.Time // truncated to milliseconds
+	Expires   time.Time // expiry time, truncated to milliseconds
 	Officers  [][]byte  // SHA-256 of each officer's public key
 }
 
-// NewToken returns a token with a random id and a secret of 32 bytes. A node tries the addresses in
-// order.
+// NewToken returns an enrolment token with a random id and a secret of 32 bytes. The addresses are
+// those of the coordinators, in the order in which a node will try them.
 func NewToken(
 	role Role, root string, addresses []string, labels map[string]string, expires time.Time,
 	rand io.Reader,
@@ -119,7 +119,9 @@ func (t *Token) String() string {
 	}
 	w.String(string(t.Role))
 	w.Int(t.Expires.UnixMilli())
-	if len(t.Officers) > 0 { // optional, so that older tokens keep their encoding
+	// Omit the list of officer keys if it is empty, so that older tokens, which lack this field,
+	// keep the same encoding.
+	if len(t.Officers) > 0 {
 		w.Uint(uint64(len(t.Officers)))
 		for _, key := range t.Officers {
 			w.Bytes(key)

@@ -14,14 +14,14 @@ type LeftOut struct {
 	Reason string // human-readable explanation
 }
 
-// Arrange forms the groups of a round from announcements that ReadKeys returned. The result does
-// not depend on their order. Each group gets the weakest terms that satisfy the job and all
-// members. Nodes are placed in this order:
+// Arrange divides the nodes of a masked round into groups. Each node is described by a result of
+// ReadKeys, and the order of the nodes does not matter. Each group gets the weakest privacy
+// requirements (Terms) that satisfy the job and all members. Nodes are placed in this order:
 //
 //   - Each list of names in the fixed argument is a fixed group. It is formed with exactly those
 //     members or not at all.
-//   - Nodes that pin each other as trusted peers are kept together. A node that they pin stays with
-//     them if it has no pins of its own.
+//   - Nodes that pin each other as trusted peers are kept together. A node that pins no peers stays
+//     with the nodes that pin it.
 //   - The other nodes are sorted by a hash of job and name, and split into as few evenly sized
 //     groups as possible. The same nodes therefore form the same groups in every round. Shuffling
 //     them would give a coordinator more sums to subtract from each other.
@@ -35,7 +35,8 @@ func Arrange(
 	return a.roster(work), a.excluded
 }
 
-// place forms additional groups from the free nodes, and excludes the nodes that fit nowhere.
+// place forms new groups from the given nodes, which are not in a group yet. It excludes from the
+// round any node that no new group can include.
 func (a *arrangement) place(free []*candidate) {
 	open := len(a.groups)
 	circles, free := circlesOf(free)
@@ -70,17 +71,23 @@ type arrangement struct {
 type candidate struct {
 	*Announcement
 	order [32]byte
-	id    uint64 // the short key hint by which other nodes pin this node
-	// fixedSet is the node's fixed set, if that set must stay within one group. The former field is
-	// the set that the node belonged to before the job was regrouped.
+	// id is the first 8 bytes of the node's key fingerprint. Other nodes use this prefix to report
+	// that they have pinned this node.
+	id uint64
+	// fixedSet lists the members of the node's fixed set, if they must all be placed in the same
+	// group. former lists the members of the node's previous fixed set, from before an operator
+	// regrouped the job.
 	fixedSet, former []*candidate
-	// hidden is true if other nodes have sent unmasked reports, but this node has not.
+	// hidden is true if this node has not reported on its rows without masking, but some other
+	// nodes have (see Sets.Plain). A coordinator could subtract their reports from a sum, so those
+	// nodes do not help to hide this node's values.
 	hidden bool
 }
 
 func byOrder(x, y *candidate) int { return bytes.Compare(x.order[:], y.order[:]) }
 
-// distrusts reports whether c counts another node as a colluder.
+// distrusts reports whether the node c must treat the node o as a possible colluder. This is the
+// case if c pins trusted peers and o is not among them.
 func (c *candidate) distrusts(o *candidate) bool {
 	if !c.pinned || c == o {
 		return false
@@ -110,8 +117,9 @@ func (a *arrangement) exclude(c *candidate, reason string) {
 	a.excluded = append(a.excluded, LeftOut{c.Name, reason})
 }
 
-// admit returns the nodes as sorted candidates. It excludes nodes whose presence would make their
-// peers reject a group.
+// admit returns the nodes that can be placed in groups, sorted by a hash of job and node name. It
+// excludes a node whose name or key occurs twice, because the other members would reject a group
+// with duplicate keys. It excludes all nodes if the job's privacy requirements are invalid.
 func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 	keys, names := map[[32]byte]int{}, map[string]int{}
 	for _, n := range nodes {
@@ -138,8 +146,9 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 	return all
 }
 
-// keepFixed forms the fixed groups whose members are all present, and returns the nodes that belong
-// to no fixed group.
+// keepFixed forms one group for each list of names in the fixed argument. If a listed node is
+// absent, or the group's size is not allowed, the other nodes of that list are excluded from the
+// round. keepFixed returns the nodes that are in none of the lists.
 func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate {
 	free := byName(all)
 	for _, names := range fixed {
@@ -174,7 +183,9 @@ func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate
 func (a *arrangement) partition(nodes []*candidate) (rest []*candidate) {
 	n := len(nodes)
 	groups := (n + MaxGroup - 1) / MaxGroup
-	if groups > 1 && n/groups < a.terms.minGroupSize() { // evenly sized groups would all be too small
+	// If evenly sized groups would be below the job's minimum size, form one group fewer. Each
+	// group then has the maximum size, and the remaining nodes are returned as unplaced.
+	if groups > 1 && n/groups < a.terms.minGroupSize() {
 		groups--
 		n = groups * MaxGroup
 	}
@@ -220,7 +231,8 @@ func join(groups []*draftGroup, c *candidate) bool {
 type draftGroup struct {
 	job     Terms
 	members []*candidate
-	// each member's requirements, counting every member that it distrusts as a colluder
+	// demands[i] holds the privacy requirements of members[i]. If that node pins trusted peers, its
+	// number of colluders is increased by one for each member that it has not pinned.
 	demands []Terms
 }
 

@@ -9,15 +9,21 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// Each node has two seeds, and splits both into secret shares for its peers. A peer later reveals
-// its share of only one of a node's seeds, never its shares of both.
+// Each node has two secret seeds, from which its masks are derived. It splits both seeds into
+// secret shares, and sends them to the other members of its group. During unmasking, a member
+// reveals its share of only one of the node's two seeds, never both.
 const (
-	ownSeed  = 0 // seed of the node's own mask; revealed if the node survived
-	pairSeed = 1 // seed of the key for the node's pairwise masks; revealed if the node dropped out
+	// ownSeed generates the mask that only this node adds. It is revealed if the node's input is in
+	// the sum.
+	ownSeed = 0
+	// pairSeed generates the key for the node's pairwise masks. It is revealed if the node dropped
+	// out.
+	pairSeed = 1
 )
 
-// An entry is the data that a dealer (the node that splits its seeds) sends to one holder: the
-// hashes of two shares, and a box (ciphertext) that contains the shares.
+// A node sends secret shares of its two seeds to each member of its group. The data for one member
+// is called an entry. It consists of the hashes of the two shares, followed by the encrypted
+// shares.
 const (
 	hashesSize = 2 * 32
 	entrySize  = hashesSize + 2*shareSize + chacha20poly1305.Overhead
@@ -29,11 +35,13 @@ type heldShares [2 * shareSize]byte
 
 func (h *heldShares) share(seed int) []byte { return h[seed*shareSize:][:shareSize] }
 
-// boxNonce can be constant, because each key encrypts only one box.
+// boxNonce is the nonce for encrypting secret shares. It can be constant, because each key encrypts
+// only one message.
 var boxNonce [chacha20poly1305.NonceSize]byte
 
-// box returns the cipher that encrypts the shares that the dealer (sender) sends to the holder
-// (recipient). The key is bound to the group's setup digest.
+// box returns the cipher for the secret shares that one group member (dealer) sends to another
+// (holder). The key is derived from their shared secret and the digest g.setup, so it is valid only
+// for this group.
 func (g *Group) box(secret []byte, dealer, holder int) cipher.AEAD {
 	key := derive(secret, g.setup, chacha20poly1305.KeySize, "box", dealer, holder)
 	defer clear(key)
@@ -44,7 +52,9 @@ func (g *Group) shareHash(dealer, holder, seed int, share []byte) [32]byte {
 	return digest("share", g.setup[:], []byte{byte(dealer), byte(holder), byte(seed)}, share)
 }
 
-// matchesHash reports whether a share matches its hash in an entry.
+// matchesHash reports whether a secret share matches the hash that its sender (dealer) published
+// for it. The entry argument is the part of the sender's message that was addressed to the share's
+// recipient (holder).
 func (g *Group) matchesHash(entry []byte, dealer, holder, seed int, share []byte) bool {
 	h := g.shareHash(dealer, holder, seed, share)
 	return bytes.Equal(h[:], entry[32*seed:][:32])
@@ -64,8 +74,9 @@ func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *heldSh
 	return g.box(secret, dealer, holder).Seal(b, boxNonce[:], shares[:], nil)
 }
 
-// openEntry decrypts the ciphertext of an entry into the shares argument. It reports whether
-// decryption succeeded and the shares match the sender's hashes in the entry.
+// openEntry decrypts the secret shares that one member (dealer) sent to another (holder), and
+// stores them in the shares argument. The entry argument contains the hashes of the shares and
+// their ciphertext. openEntry reports whether decryption succeeded and the shares match the hashes.
 func (g *Group) openEntry(entry, secret []byte, dealer, holder int, shares *heldShares) bool {
 	_, err := g.box(secret, dealer, holder).Open(shares[:0], boxNonce[:], entry[hashesSize:], nil)
 	return err == nil && g.matchesHash(entry, dealer, holder, ownSeed, shares.share(ownSeed)) &&
@@ -97,8 +108,9 @@ func (g *Group) sharers(shares Messages) (Set, error) {
 	return sharers, g.checkQuorum("sharers", sharers, g.all())
 }
 
-// Boxes returns the message to send to a member for Node.Open. It contains the entry that each
-// other sharer addressed to that member.
+// Boxes returns the message that the coordinator forwards to a member, which passes it to
+// Node.Open. The message contains the encrypted secret shares that the other members addressed to
+// that member, and their hashes.
 func (g *Group) Boxes(member int, shares Messages) ([]byte, error) {
 	sharers, err := g.sharers(shares)
 	if err != nil {

@@ -5,18 +5,18 @@ import (
 	"math/bits"
 )
 
-// The check word is a linear checksum. For a vector x, it is the sum of r[i]·x[i] modulo a prime,
-// where the public coefficients r are derived from the view. The check words of the inputs
-// therefore add up to the check word of their exact integer sum. A sum that overflowed, or that
-// still contains part of a mask, has a different check word.
+// Each masked input carries a linear checksum, called the check word. For a vector x, it is the sum
+// of r[i]·x[i] modulo this prime. The coefficients r are public, and are derived from the group's
+// View. The checksums of the inputs therefore add up to the checksum of their exact integer sum. A
+// sum that overflowed, or that still contains part of a mask, has a different checksum.
 //
 // The modulus is prime because, modulo 2^64, an overflow of 64 bits would go unnoticed and two
 // flipped top bits would cancel. No coefficient is zero, so a single overflow or flipped bit is
 // always detected.
 //
-// Each node's check word has its own masks, which are uniform modulo the prime, so the coordinator
-// learns only the check word of the sum. The check word does not protect against a Byzantine node
-// that submits a false input.
+// Each node's checksum has its own masks, which are uniform modulo the prime, so the coordinator
+// learns only the checksum of the sum. The checksum does not protect against a Byzantine node that
+// submits a false input.
 const prime = 1<<61 - 1
 
 // reduce returns hi·2^64 + lo modulo the prime, using 2^61 ≡ 1.
@@ -33,7 +33,7 @@ func addCheck(a, b uint64, subtract bool) uint64 {
 	return reduce(0, a+b)
 }
 
-// checker computes a check word incrementally. Chunks must be added in order.
+// checker computes the checksum of a vector, one chunk at a time. Chunks must be added in order.
 type checker struct {
 	coefficients cipher.Stream
 	word         uint64
@@ -49,11 +49,14 @@ func (c *checker) add(numbers []int64, signed bool) {
 	stream := c.buffer[:8*len(numbers)]
 	c.coefficients.XORKeyStream(stream, zeros[:len(stream)])
 	sign := uint64(flag(signed))
-	var low, middle, high, carry uint64 // 192-bit sum, reduced only at the end
+	// low, middle and high hold a 192-bit sum, which is reduced modulo the prime only after the
+	// loop.
+	var low, middle, high, carry uint64
 	for i, x := range numbers {
-		r := le.Uint64(stream[8*i:])>>4 + 1 // 1 to 2^60
+		r := le.Uint64(stream[8*i:])>>4 + 1 // pseudorandom coefficient from 1 to 2^60
 		hi, lo := bits.Mul64(r, uint64(x))
-		// A negative x was multiplied as x + 2^64, so subtract r·2^64.
+		// The unsigned multiplication treated a negative x as x + 2^64. Correct the product by
+		// subtracting r·2^64 modulo the prime.
 		hi += (prime - r) & -(uint64(x) >> 63 & sign)
 		low, carry = bits.Add64(low, lo, 0)
 		middle, carry = bits.Add64(middle, hi, carry)

@@ -6,15 +6,17 @@ import (
 )
 
 var (
-	// ErrDemand is returned if a group does not meet the terms of the job or of the node owner.
+	// ErrDemand is returned if a group does not meet the privacy requirements (Terms) of the job or
+	// of the node owner.
 	ErrDemand = errors.New("the group does not meet the secure aggregation requirements")
 	// ErrTooFew is returned if fewer nodes than the threshold participated in a step.
 	ErrTooFew = errors.New("fewer nodes than the threshold")
-	// ErrBadSum is returned if a group's sum cannot be recovered, even with more unmask replies.
+	// ErrBadSum is returned if a group's sum cannot be unmasked correctly, and secret shares from
+	// more members would not help.
 	ErrBadSum = errors.New("the group's sum is invalid")
-	// ErrWrapped is returned if a sum with a Modular section fails its checksum. The most likely
-	// cause is that the sum overflowed its bit width, which no node is to blame for. A wrong mask
-	// has the same effect.
+	// ErrWrapped is returned instead of ErrBadSum if a sum fails its checksum and individual inputs
+	// were allowed to exceed the bit width (see Section.Modular). The most likely cause is that the
+	// sum overflowed, which is no node's fault. However, a wrong mask has the same effect.
 	ErrWrapped = errors.New("the masked sum overflowed")
 
 	errStep = errors.New("the secure aggregation step was requested out of order")
@@ -29,9 +31,11 @@ const (
 	// hashes. Only the recipient can check this, so other parties cannot tell whether the sender or
 	// the recipient is faulty.
 	BadBox FaultKind = iota + 1
-	// WrongShare means that the member revealed a share that differs from the one it received.
+	// WrongShare means that, during unmasking, the member revealed a secret share that differs from
+	// the share it had received.
 	WrongShare
-	// WrongDealer means that the member's shares do not reconstruct the seed that it committed to.
+	// WrongDealer means that the member distributed invalid secret shares. They do not reconstruct
+	// the seed that the member committed to when it announced its keys.
 	WrongDealer
 )
 

@@ -9,11 +9,16 @@ import (
 // safe for concurrent use.
 type Group struct {
 	Terms
-	Unit    uint64   // upper bound on every weight in the round; a power of two
+	// Unit is a power of two that is at least the aggregation weight of every node in the round.
+	Unit    uint64
 	Members []Member // sorted by name
 
-	setup [32]byte // digest of the task and of the fields above, except the members' names
-	work  [32]byte // digest of the task; Adopt replaces it, but leaves setup unchanged
+	// setup identifies this key exchange. It is a digest of the task and of the fields above,
+	// except the members' names.
+	setup [32]byte
+	// work is the digest of the task. If the keys were exchanged in advance, Adopt replaces it with
+	// the actual task's digest, and leaves the setup field unchanged.
+	work [32]byte
 }
 
 // Threshold returns the minimum number of members that must participate in every step.
@@ -28,9 +33,10 @@ func (g *Group) Weights(sharers Set) []uint64 {
 	return weights
 }
 
-// Evaluates reports whether it is safe to sum the members' evaluation metrics. It is safe if,
-// whichever members drop out, at least HideAmong + Colluders of the survivors have validation rows.
-// If Evaluates returns false, every node must send zeros instead of its evaluations.
+// Evaluates reports whether the members' evaluation metrics can be summed without exposing an
+// individual node. At least HideAmong + Colluders of the survivors must have validation rows,
+// whichever members drop out. If Evaluates returns false, every node must send zeros instead of its
+// metrics.
 func (g *Group) Evaluates(sharers Set) bool {
 	sure := g.Threshold()
 	for i := range (sharers & g.all()).All() {
@@ -58,7 +64,8 @@ func (g *Group) bind(work [32]byte) {
 	g.setup, g.work = digest("setup", work[:], g.Message()), work
 }
 
-// group decodes the result of Group.Message. The caller must then call check and bind on the group.
+// group decodes the result of Group.Message. The caller must then validate the group with
+// Group.check, and set its task digest with Group.bind.
 func (r *reader) group() *Group {
 	r.require(r.byte() == version)
 	g := &Group{Terms: Terms{r.byte(), r.byte()}, Unit: 1 << r.uint(1)}

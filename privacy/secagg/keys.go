@@ -17,20 +17,24 @@ const MaxMessage = 16 << 10
 
 const (
 	memberSize = 4*32 + 8 + 1 + ed25519.SignatureSize
-	maxWeight  = 1 << 62 // so that Group.Unit fits in an int64
+	maxWeight  = 1 << 62 // maximum aggregation weight; keeps Group.Unit within int64
 	maxHints   = 1024    // maximum number of pinned peers that a node reports to the coordinator
 )
 
 // Member holds the public information that a node announces to its group.
 type Member struct {
-	Name      string // known to coordinators only
+	Name      string // the node's name, which is not sent to other members
 	Key       ed25519.PublicKey
 	Weight    uint64
 	Evaluated bool // whether the node has validation rows
 
 	channel, mask [32]byte // X25519 public keys for encrypting shares and for pairwise masks
-	seedHash      [32]byte // commitment to the seed of the node's own mask
-	signed        []byte   // encoding of the fields above except Name, with a signature for the task
+	// seedHash is the hash of the seed of the mask that only this node adds. It is used to verify
+	// the seed after it has been reconstructed from secret shares.
+	seedHash [32]byte
+	// signed is the encoding of the fields above, except Name, followed by the node's signature.
+	// The signature also covers the digest of the task.
+	signed []byte
 }
 
 func (m *Member) sign(key ed25519.PrivateKey, work [32]byte) {
@@ -52,9 +56,10 @@ func (r *reader) member() Member {
 // keys returns the public keys that must not occur twice in a group.
 func (m *Member) keys() [3][32]byte { return [3][32]byte{[32]byte(m.Key), m.channel, m.mask} }
 
-// Announcement is a Member together with its node owner's requirements (Demand). The coordinator
-// uses the requirements only in Arrange, to form a group that the node will accept. They are not
-// sent to peers, and the node still checks its group itself.
+// Announcement is a node's first message in a masked round, in decoded form. It holds the node's
+// public keys (Member) and its owner's privacy requirements (Demand). The coordinator uses the
+// requirements only in Arrange, to form a group that the node will accept. The requirements are not
+// sent to other nodes, and the node still checks its group itself.
 type Announcement struct {
 	Member
 	// Validates is true if the node has evaluations to contribute to a fixed set. The caller of
@@ -63,19 +68,21 @@ type Announcement struct {
 
 	demand Terms
 	pinned bool
-	hints  []uint64 // prefixes of the pinned fingerprints, ascending
+	// hints holds the first 8 bytes of the key fingerprint of each peer that the node has pinned,
+	// in ascending order.
+	hints []uint64
 }
 
 func hint(fingerprint [32]byte) uint64 { return le.Uint64(fingerprint[:]) }
 
 func (m *Member) hint() uint64 { return hint(sha256.Sum256(m.Key)) }
 
-// hintsOf returns the prefixes of the pinned peers' fingerprints, which a node reports to the
-// coordinator.
+// hintsOf returns the list of pinned peers that a node reports to the coordinator. Each peer is
+// identified by the first 8 bytes of its key fingerprint.
 //
-// If there are more than maxHints, it keeps the prefixes that share the most leading bits with the
-// node's own fingerprint. If many nodes pin the same long list, this rule divides them into
-// subsets. Within each subset, every node still reports all the others as pinned.
+// If there are more than maxHints peers, hintsOf keeps those whose prefix shares the most leading
+// bits with the node's own. When many nodes pin the same long list, this rule divides them into
+// subsets. Within each subset, every node still reports all the other nodes as pinned.
 func hintsOf(peers [][32]byte, own uint64) []uint64 {
 	hints := make([]uint64, len(peers))
 	for i, p := range peers {
@@ -89,7 +96,8 @@ func hintsOf(peers [][32]byte, own uint64) []uint64 {
 	return hints
 }
 
-// announce returns a node's first message: its signed keys and its owner's demand.
+// announce returns a node's first message in a masked round: its signed public keys and its owner's
+// privacy requirements.
 func announce(c *Config, m *Member) []byte {
 	hints := hintsOf(c.Owner.Peers, m.hint())
 	b := slices.Concat(m.signed,
@@ -107,7 +115,8 @@ func announce(c *Config, m *Member) []byte {
 var lowOrderTestKey = sync.OnceValue(func() *ecdh.PrivateKey { return maskKey(nil) })
 
 // ReadKeys parses and verifies the message from Node.Keys, given the node's name and its enrolled
-// key. It rejects any announcement that would make the node's peers reject their group.
+// key. It rejects invalid keys and signatures here, because the other members would otherwise
+// reject the whole group that contains this node.
 func ReadKeys(
 	work [32]byte, name string, enrolled ed25519.PublicKey, msg []byte,
 ) (*Announcement, error) {

@@ -11,15 +11,18 @@ import (
 // be recovered.
 type Section struct {
 	Length int
-	Bits   int  // 1 to 64
-	Signed bool // two's complement; unsigned 64-bit values are cast to and from int64
+	Bits   int // width of each value, from 1 to 64
+	// Signed is true if the values are in two's complement. Unsigned values are also passed as
+	// int64, so 64-bit values must be cast.
+	Signed bool
 	// Modular is true if individual inputs may exceed Bits, as long as their sum fits. Each input
 	// is then sent modulo 2^Bits.
 	Modular bool
 }
 
-// Layout describes the shape of an input. Every member must independently compute the same layout
-// from public information only, because lengths and widths are not hidden.
+// Layout describes the shape of the vector that a node masks: the number of values in each section
+// and their bit width. Every member must independently compute the same layout. Masking does not
+// hide the layout, so it must depend only on public information.
 type Layout struct {
 	Cipher   Cipher
 	Sections []Section
@@ -96,7 +99,8 @@ func (r *reader) layout() Layout {
 // cache while all masks are added. It is a power of two, and a full chunk fills whole 64-bit words.
 const chunkLength = 1024
 
-// A chunk is a part of a section. The embedded Section describes the chunk itself.
+// A chunk is a run of up to chunkLength consecutive values from one section of an input. The Length
+// of the embedded Section is that of the chunk, not of the whole section.
 type chunk struct {
 	Section
 	section, offset int

@@ -35,7 +35,8 @@ func (c Cipher) stream(key []byte) cipher.Stream {
 	return cipher.NewCTR(must(aes.NewCipher(key)), make([]byte, aes.BlockSize))
 }
 
-// zeros must never be written. Encrypting it yields the raw key stream.
+// zeros is a buffer of zero bytes, and must never be modified. Encrypting it with a stream cipher
+// yields the raw key stream.
 var zeros [8 * chunkLength]byte
 
 // A mask is a stream of pseudorandom values that covers all sections of an input and the input's
@@ -65,11 +66,12 @@ func (v *View) pairMask(secret []byte, member, peer int) mask {
 	return v.newMask(secret, member > peer, "pair mask", min(member, peer), max(member, peer))
 }
 
-// lanes is the number of masks that are added in one pass over the values. With a separate pass for
-// each mask, adding a mask would take as long as generating it with AES.
+// lanes is the number of masks that are added to an input in one pass over its values. Masks are
+// batched for speed: with a separate pass for each mask, adding a mask would take as long as
+// generating it with AES.
 const lanes = 4
 
-// masker applies masks to the chunks of a layout. Chunks must be passed in order.
+// masker applies masks to a vector, one chunk at a time. Chunks must be passed in order.
 type masker struct {
 	plus, minus []cipher.Stream
 	check       uint64 // the masks' total contribution to the checksum
@@ -89,8 +91,9 @@ func newMasker(masks []mask) *masker {
 	return m
 }
 
-// apply masks the next chunk of values in place. Only the low bits of each value are meaningful
-// afterwards. Each value consumes four bytes of every stream, or eight if it has more than 32 bits.
+// apply masks the next chunk of values in place. The bits argument is the width of a value; any
+// higher bits are meaningless afterwards. Each value consumes four bytes of every mask's key
+// stream, or eight bytes if the width exceeds 32 bits.
 func (m *masker) apply(numbers []int64, bits int) {
 	size, add := 4, m.add32
 	if bits > 32 {
@@ -119,7 +122,8 @@ func (m *masker) fill(streams []cipher.Stream, size int) {
 func (m *masker) add32(numbers []int64, sign int64) {
 	s := &m.streams
 	for i := range numbers {
-		at := 4 * i & (4*chunkLength - 4) // the AND changes nothing, but avoids bounds checks
+		// The AND does not change the offset, but lets the compiler omit the bounds checks below.
+		at := 4 * i & (4*chunkLength - 4)
 		numbers[i] += sign * int64(le.Uint32(s[0][at:at+4])+le.Uint32(s[1][at:at+4])+
 			le.Uint32(s[2][at:at+4])+le.Uint32(s[3][at:at+4]))
 	}
@@ -158,6 +162,7 @@ func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte
 	}
 	s := Sum{view: v.digest, members: Set(0).With(member), layout: v.layout}
 	s.check = addCheck(checker.word, m.check, false)
-	s.appendHeader(dst[:start]) // fills the space reserved before the data
+	// Write the header into the space that was reserved for it in dst, before the masked values.
+	s.appendHeader(dst[:start])
 	return dst, nil
 }

@@ -15,8 +15,9 @@ func (m Messages) Senders() Set {
 	return s
 }
 
-// EncodeMessages encodes the shares or the confirmations of all groups, for the coordinators to
-// store. Unmask replies must never be stored.
+// EncodeMessages encodes one protocol step's messages from all groups, for the coordinators to
+// store. Use it for the encrypted shares or the confirmations. The replies from Prepared.Unmask
+// must never be stored, because anyone who reads them can unmask the group's sum.
 func EncodeMessages(groups []Messages) []byte {
 	size := 5
 	for _, g := range groups {

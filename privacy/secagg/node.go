@@ -17,11 +17,12 @@ type Config struct {
 	// federation, job, round, attempt and model. The node must compute the hash itself. Nodes with
 	// different values of Work reject each other.
 	Work [32]byte
-	// Ahead is true if the node prepares its keys and shares before it knows the task. Work then
-	// identifies only the attempt, and Node.Adopt supplies the digest of the task later.
+	// Ahead is true if the node exchanges its keys and secret shares before it has received the
+	// task. The Work field then identifies only the attempt, and Node.Adopt supplies the digest of
+	// the task later.
 	Ahead     bool
-	Weight    uint64 // public, at most 2^62
-	Evaluated bool   // public: whether the node has validation rows
+	Weight    uint64 // the node's aggregation weight, at most 2^62; not secret
+	Evaluated bool   // whether the node has validation rows; not secret
 	Job       Terms
 	Owner     Demand
 }
@@ -68,21 +69,22 @@ type Node struct {
 	step   step
 	member Member
 
-	keys, shares []byte // the messages that the node sent
+	keys, shares []byte // cached results of Keys and Share
 	group        *Group
 	self         int
-	boxes        [32]byte // hash of the message passed to Open
-	sharers      Set
-	view         *View
-	prepared     *Prepared
+	// boxes is the hash of the message passed to Open. A repeated call must pass the same message.
+	boxes    [32]byte
+	sharers  Set
+	view     *View
+	prepared *Prepared
 
 	// The fields below are secret. Each is erased after its last use.
-	seeds    []scalar // indexed by ownSeed and pairSeed
+	seeds    []scalar // the two seeds of the node's masks, at ownSeed and pairSeed
 	channel  *ecdh.PrivateKey
 	mask     *ecdh.PrivateKey
 	channels [MaxGroup][]byte     // shared secrets for encrypting shares, by peer
 	pairs    [MaxGroup][]byte     // shared secrets for pairwise masks, by peer
-	held     [MaxGroup]heldShares // received shares, by dealer
+	held     [MaxGroup]heldShares // secret shares received, by sender
 }
 
 // NewNode returns a Node with fresh keys and seeds. rand must be cryptographically secure; Share
@@ -110,15 +112,18 @@ func NewNode(c Config, rand io.Reader) (*Node, error) {
 	return n, nil
 }
 
-// Keys returns the node's first message, for ReadKeys.
+// Keys returns the node's first message, which contains its public keys. The coordinator parses it
+// with ReadKeys.
 func (n *Node) Keys() []byte { return n.keys }
 
-// Group returns the group that Share accepted, or nil before that. The members' names are empty.
+// Group returns the node's group, or nil if Share has not succeeded yet. The members' names are
+// empty, because only coordinators have them.
 func (n *Node) Group() *Group { return n.group }
 
-// Share checks the node's group, as encoded by Group.Message, and returns shares of the node's
-// seeds, encrypted for each peer. The error wraps ErrDemand if the group does not meet the terms of
-// the job or of the node owner.
+// Share checks the node's group, as encoded by Group.Message. It then splits the seeds of the
+// node's masks into secret shares, and returns the shares encrypted for each other member. The
+// error wraps ErrDemand if the group does not meet the privacy requirements of the job or of the
+// node owner.
 func (n *Node) Share(group []byte) ([]byte, error) {
 	switch {
 	case n.step == erased:
@@ -193,8 +198,9 @@ func sharedSecrets(
 	return nil
 }
 
-// deal splits both of the node's seeds into secret shares, and keeps the node's own shares. It
-// returns one entry (hashes and encrypted shares) for each member.
+// deal splits both seeds of the node's masks into one secret share per group member, and stores the
+// node's own shares. It returns the data to send, which holds the hashes and the ciphertext of each
+// member's shares.
 func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	t := g.Threshold()
 	coefficients, err := randomScalars(n.rand, 2*t)
@@ -257,9 +263,10 @@ func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 	return sharers, nil
 }
 
-// Mask appends the masked input to dst, for View.ReadInput. It can be called only once, because two
-// inputs with the same mask would reveal their difference; keep the result if you need to resend
-// it. If masking fails, the node is erased. Mask allocates little besides the result.
+// Mask masks the node's input and appends the result to dst. The coordinator parses the result with
+// View.ReadInput. Mask can be called only once, because two inputs with the same mask would reveal
+// their difference; keep the result if you need to resend it. If masking fails, the node's secrets
+// are erased. Mask allocates little besides the result.
 func (n *Node) Mask(dst []byte, l Layout, in Input) ([]byte, error) {
 	if n.step > opened {
 		return nil, errors.New("the node has already masked an input; masks cannot be reused")
@@ -285,7 +292,8 @@ func (n *Node) Mask(dst []byte, l Layout, in Input) ([]byte, error) {
 }
 
 // Confirm commits the node to one set of survivors, the members whose masked inputs are in the sum.
-// It returns the node's prepared unmask reply for that set, and erases all other secrets.
+// The result holds the node's signature on that set, and the secret shares that the node will
+// reveal to unmask the sum. All other secrets are erased.
 func (n *Node) Confirm(survivors Set) (*Prepared, error) {
 	switch {
 	case n.step < masked:
@@ -311,8 +319,9 @@ func (n *Node) Confirm(survivors Set) (*Prepared, error) {
 	return n.prepared, nil
 }
 
-// revealed returns which of a sharer's two seeds is revealed: ownSeed for a survivor, and pairSeed
-// otherwise.
+// revealed returns which of a member's two seeds is reconstructed during unmasking. For a survivor,
+// this is the seed of its own mask (ownSeed). For a member that dropped out, it is the seed of its
+// pairwise masks (pairSeed).
 func revealed(survivors Set, sharer int) int {
 	if survivors.Has(sharer) {
 		return ownSeed

@@ -8,17 +8,18 @@ import (
 	"slices"
 )
 
-// Prepared is the state that a node keeps after Confirm: an unmask reply with one share for each
-// sharer. The reply is released only once enough survivors have confirmed the same set of
-// survivors, and is never valid for a different set. A Prepared can be stored, so that the node can
-// reply after a restart, but it must be kept secret.
+// Prepared is the state that a node keeps after Node.Confirm. It holds the node's unmask reply: the
+// secret shares that the coordinator needs to unmask the group's sum, one for each sharer. The node
+// sends the reply only once enough survivors have confirmed the same set of survivors, and the
+// reply is never valid for a different set. A Prepared can be stored, so that the node can reply
+// after a restart, but it must be kept secret.
 type Prepared struct {
 	view         [32]byte
 	threshold    int
 	survivors    Set
 	keys         []ed25519.PublicKey // the survivors' public keys
 	confirmation []byte
-	answer       []byte // nil once erased
+	answer       []byte // the signed secret shares that Unmask returns; nil after Erase
 }
 
 func prepare(key ed25519.PrivateKey, v *View, survivors Set, shares []byte) *Prepared {
@@ -34,7 +35,8 @@ func prepare(key ed25519.PrivateKey, v *View, survivors Set, shares []byte) *Pre
 	return p
 }
 
-// Confirmation returns the node's signature over its view and the set of survivors.
+// Confirmation returns the node's signature over the set of survivors and the round's parameters
+// (see View).
 func (p *Prepared) Confirmation() []byte { return p.confirmation }
 
 // Set returns the set of survivors.
@@ -43,9 +45,10 @@ func (p *Prepared) Set() Set { return p.survivors }
 // Survivors returns the public keys of the survivors, in the order of Group.Members.
 func (p *Prepared) Survivors() []ed25519.PublicKey { return slices.Clone(p.keys) }
 
-// Unmask returns the node's unmask reply, provided that the certificate (from Group.Certificate)
-// shows that enough survivors confirmed the same view and the same survivors. Anyone who reads a
-// group's replies can unmask its sum.
+// Unmask returns the node's unmask reply, which contains the secret shares that unmask the group's
+// sum. The certificate argument is the list of signatures from Group.Certificate. Unmask fails
+// unless enough survivors signed the same round parameters (View) and the same set of survivors as
+// this node. Anyone who reads a group's replies can unmask its sum.
 func (p *Prepared) Unmask(certificate []byte) ([]byte, error) {
 	if p.answer == nil {
 		return nil, errStep
@@ -73,7 +76,7 @@ func (p *Prepared) Unmask(certificate []byte) ([]byte, error) {
 	return bytes.Clone(p.answer), nil
 }
 
-// Erase overwrites the unmask reply. Unmask fails afterwards.
+// Erase overwrites the secret shares that Unmask would return. Unmask fails afterwards.
 func (p *Prepared) Erase() {
 	clear(p.answer)
 	p.answer = nil

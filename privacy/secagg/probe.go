@@ -7,22 +7,23 @@ import (
 	"fmt"
 )
 
-// A probe identifies a member that computes wrong masks, after its group's sum has failed the
-// checksum. Each survivor masks a vector of zeros together with synthetic peers, whose secrets are
-// derived from the view. All of these inputs are public, so the coordinator computes the same
-// result, and learns only which members' results differ.
+// If a group's sum fails its checksum, a test called a probe identifies the members that compute
+// wrong masks. Each survivor masks a vector of zeros as if it were in a group of synthetic peers.
+// The secrets for this test are derived from the public View, so the coordinator can compute the
+// correct result itself. The coordinator learns only which members' results differ.
 
 // ProbeSize is the size in bytes of the result of Node.SignProbe.
 const ProbeSize = sha256.Size + ed25519.SignatureSize
 
-// probePeers is the number of synthetic peers with a lower index than the member, and also the
-// number with a higher index. Masks are applied in batches (see lanes). This value makes the probe
-// test one full and one partial batch, for both added and subtracted masks.
+// probePeers sets the size of the synthetic group in the masking test (see Node.MaskZeros). The
+// tested node adds the pairwise masks of this many peers, and subtracts those of as many more.
+// Masks are applied in batches (see lanes), and this value tests one full and one partial batch in
+// each direction.
 const probePeers = lanes + 1
 
-// MaskZeros returns the node's probe, a masked vector of zeros, for SignProbe. The probe is as
-// large as the masked input. It depends only on the view that Mask used, so a coordinator cannot
-// influence it.
+// MaskZeros masks a vector of zeros with public secrets, to test whether the node computes masks
+// correctly. Pass the result, which is as large as the masked input, to SignProbe. The result
+// depends only on the View that Mask used, so a coordinator cannot influence it.
 func (n *Node) MaskZeros() ([]byte, error) {
 	if n.step < masked {
 		return nil, errStep
@@ -39,8 +40,8 @@ func (n *Node) SignProbe(zeros []byte) ([]byte, error) {
 	return sign(n.config.Key, "probe", n.view.digest, hash[:]), nil
 }
 
-// maskZeros masks a vector of zeros under a separate, derived view, so the result is not a valid
-// input in any round.
+// maskZeros computes the result of the masking test (see Node.MaskZeros). It uses a separate digest
+// that is derived from v's, so the result is not a valid masked input in any round.
 func (v *View) maskZeros() []byte {
 	made := &View{layout: v.layout, digest: digest("probe view", v.digest[:])}
 	seed := made.digest[:]
@@ -52,8 +53,8 @@ func (v *View) maskZeros() []byte {
 	return must(made.maskInput(nil, probePeers, masks, func(int, int, []int64) error { return nil }))
 }
 
-// CheckProbe verifies that msg is a member's signed result of Node.SignProbe. WrongMaskers checks
-// whether the probe is correct.
+// CheckProbe verifies the size and signature of a member's masking test result, as returned by
+// Node.SignProbe. It does not check whether the result is correct; WrongMaskers does that.
 func (v *View) CheckProbe(member int, msg []byte) error {
 	if !v.sharers.Has(member) || len(msg) != ProbeSize ||
 		!verify(v.group.Members[member].Key, "probe", v.digest, msg) {
@@ -62,9 +63,9 @@ func (v *View) CheckProbe(member int, msg []byte) error {
 	return nil
 }
 
-// WrongMaskers returns the members whose probes differ from the one that this machine computes. The
-// probes must have passed CheckProbe. If all of them differ, this machine may be the faulty one, so
-// WrongMaskers returns an error and no members.
+// WrongMaskers returns the members whose masking test results (see Node.MaskZeros) differ from the
+// result that this machine computes. The messages must have passed CheckProbe. If every result
+// differs, this machine may be the faulty one, so WrongMaskers returns an error and no members.
 func (v *View) WrongMaskers(probes Messages) (wrong Set, err error) {
 	want := digest("probe", v.maskZeros())
 	for i := range probes.Senders().All() {

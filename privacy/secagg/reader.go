@@ -6,13 +6,13 @@ import (
 )
 
 // version is the version of the message format. It is the first byte of each stored or sent
-// message. It is omitted from messages whose signature already depends on the version.
+// message. Signed messages omit this byte if the signed data already depends on the version.
 const version = 1
 
 var le = binary.LittleEndian
 
-// reader decodes the fields of a message. After a short read it returns zeros, and end reports the
-// error.
+// reader decodes the fields of a message. If the message is too short, its methods return zeros,
+// and the end method reports the error.
 type reader struct {
 	rest []byte
 	bad  bool

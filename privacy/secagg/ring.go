@@ -37,16 +37,17 @@ func addPacked(dst, src []byte, tops []uint64) {
 	for i, top := range tops {
 		d := dst[8*i : 8*i+8 : 8*i+8]
 		a, b := le.Uint64(d), le.Uint64(src[8*i:8*i+8:8*i+8])
-		// Each word contains a cleared top bit, so an incoming carry cannot propagate out of the
-		// word.
+		// Every word contains the top bit of at least one packed value, and that bit is cleared
+		// here. The carry from the previous word therefore stops at that bit, and can be added
+		// separately.
 		low, out := bits.Add64(a&^top, b&^top, 0)
 		le.PutUint64(d, (low+carry)^(a^b)&top)
 		carry = out
 	}
 }
 
-// subPacked subtracts the packed values in src from those in dst. It sets their top bits first, so
-// that no value borrows from the next.
+// subPacked subtracts the packed values in src from those in dst. It temporarily sets the top bit
+// of each value in dst, so that no value borrows from its neighbour.
 func subPacked(dst, src []byte, tops []uint64) {
 	var borrow uint64
 	for i, top := range tops {
@@ -58,7 +59,8 @@ func subPacked(dst, src []byte, tops []uint64) {
 	}
 }
 
-// padding returns a mask of the unused bits in a section's last word. These bits must be zero.
+// padding returns a bit mask that selects the unused bits in the last 64-bit word of a packed
+// section. These bits must be zero.
 func (s Section) padding() uint64 {
 	used := uint(s.Length%64*s.Bits) % 64
 	if used == 0 {

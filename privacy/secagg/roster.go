@@ -2,18 +2,19 @@ package secagg
 
 import "fmt"
 
-// Roster holds the groups of one attempt at a round. It must not be modified, and is safe for
-// concurrent use.
+// Roster holds the groups of nodes for one attempt at a masked round. (It is unrelated to the
+// roster of coordinators.) It must not be modified, and is safe for concurrent use.
 type Roster struct {
-	Unit   uint64 // the smallest power of two that no member's weight exceeds
+	// Unit is the smallest power of two that is at least every member's aggregation weight.
+	Unit   uint64
 	Groups []*Group
 
 	work   [32]byte
 	places map[string][2]int
 }
 
-// newRoster builds a roster from groups whose Terms and Members are set, and fills in their other
-// fields.
+// newRoster returns a Roster of the given groups. Each group's Terms and Members must be set, and
+// newRoster fills in the group's other fields.
 func newRoster(work [32]byte, groups []*Group) *Roster {
 	r := &Roster{Unit: 1, Groups: groups, work: work, places: map[string][2]int{}}
 	for i, g := range groups {

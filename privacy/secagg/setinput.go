@@ -7,17 +7,18 @@ import (
 	"fmt"
 )
 
-// Some values repeat from round to round. If they were summed over different sets of nodes, a
-// coordinator could subtract the sums, so they may be summed over only one fixed set. A node can
-// send such values as a second input, masked only among the members of its fixed set, which is a
-// subset of its group.
+// Some values, such as a node's evaluations, can repeat from round to round. If they were summed
+// over different sets of nodes, a coordinator could subtract the sums from each other. Such values
+// must therefore always be summed over the same fixed set, which is a subset of the node's group.
+// The node sends them as a second input, masked only among the members of that set.
 //
-// These masks are derived from the channel keys (the keys that encrypt the shares), which are never
-// split into secret shares. The masks therefore cancel in the sum of the whole set, and a partial
-// sum can never be unmasked.
+// These masks are derived from the keys that encrypt the secret shares. Those keys are never split
+// into shares, so the masks of an absent member cannot be recovered. The masks cancel in the sum of
+// the whole set, and a partial sum can never be unmasked.
 
-// SetView returns the view under which the members of a fixed set mask their second inputs (see
-// Node.MaskInSet). In this view, the members of the set take the place of the sharers.
+// SetView returns the View that the members of a fixed set use to mask the values that are summed
+// only within that set (see Node.MaskInSet). The View lists the members of the set where a group's
+// View lists the sharers.
 func (g *Group) SetView(set Set, l Layout) (*View, error) {
 	if !set.within(g.all()) || set.Len() < MinGroup {
 		return nil, fmt.Errorf("the fixed set of %d nodes is too small or contains nodes outside "+
@@ -31,8 +32,9 @@ func (g *Group) SetView(set Set, l Layout) (*View, error) {
 	return &View{g, set, l, digest("set view", g.setup[:], g.work[:], facts)}, nil
 }
 
-// CheckSet checks that a fixed set contains the node and meets the terms of the job and of the node
-// owner, and returns the public keys of its members. Call it after Open and before Mask.
+// CheckSet checks that a fixed set contains this node, and is large enough for the privacy
+// requirements of the job and of the node owner. It returns the public keys of the set's members.
+// Call it after Open and before Mask.
 func (n *Node) CheckSet(set Set) ([]ed25519.PublicKey, error) {
 	if n.step != opened {
 		return nil, errStep
@@ -54,9 +56,10 @@ func (n *Node) CheckSet(set Set) ([]ed25519.PublicKey, error) {
 	return keys, nil
 }
 
-// MaskInSet masks the values that the node contributes to its fixed set (its second input), and
-// appends the result to dst. It can be called only once, between Open and Mask. The caller must
-// ensure that the same values are never sent to a different set.
+// MaskInSet masks the values that are summed only within the node's fixed set, and appends the
+// result to dst. The node sends these values in addition to the result of Mask. MaskInSet can be
+// called only once, between Open and Mask. The caller must ensure that the same values are never
+// sent to a different set.
 func (n *Node) MaskInSet(dst []byte, set Set, l Layout, in Input) ([]byte, error) {
 	if _, err := n.CheckSet(set); err != nil {
 		return nil, err

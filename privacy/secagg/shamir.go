@@ -42,8 +42,8 @@ func shareOf(polynomial []scalar, member int) []byte {
 	return y.Bytes()
 }
 
-// lagrange returns the Lagrange coefficients that recover the seed from the holders' shares, in the
-// order of the holders.
+// lagrange returns the Lagrange coefficients for reconstructing a seed from the secret shares of
+// the given group members. There is one coefficient per member, in order of member index.
 func lagrange(holders Set) []scalar {
 	var xs []*scalar
 	for i := range holders.All() {
@@ -51,7 +51,9 @@ func lagrange(holders Set) []scalar {
 	}
 	factors := make([]scalar, len(xs))
 	for i, own := range xs {
-		above, below := abscissa(0), abscissa(0) // numerator and denominator both start at 1
+		// above and below are the coefficient's numerator and denominator. Both start at 1, which
+		// is the value of abscissa(0).
+		above, below := abscissa(0), abscissa(0)
 		for j, x := range xs {
 			if j != i {
 				above.Multiply(above, x)

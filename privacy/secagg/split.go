@@ -7,22 +7,23 @@ import (
 	"slices"
 )
 
-// Sets describes a job's fixed sets, and the constraints on forming new ones in a round. New sets
-// are as small as the terms of the job and the node owners allow, so that an absent node affects
-// few other nodes.
+// Sets describes a job's fixed sets, and the constraints on forming new ones in a round. A set can
+// be summed only if all its members are present. New sets are therefore as small as the privacy
+// requirements of the job and the node owners allow, so that an absent node affects few other
+// nodes.
 type Sets struct {
 	Fixed [][]string // the names of the members of each existing set
-	// Former lists the sets that existed before the nodes were regrouped. If all members of such a
-	// set are present, the same set is formed again. Any change to a set would give the coordinator
-	// two sums whose difference reveals the values of the nodes that changed.
+	// Former lists the fixed sets that existed before an operator regrouped the job. If all members
+	// of such a set are present, the same set is formed again. Any change to a set would give the
+	// coordinator two sums whose difference reveals the values of the nodes that changed.
 	Former [][]string
 	// Barred holds the nodes that must not join a new set, because their rows have already been
 	// summed in a fixed set.
 	Barred map[string]bool
-	// Plain holds the nodes that have already sent unmasked reports about the same rows. A
-	// coordinator could subtract those reports from a set's sum, which would expose the other
-	// members. A new set therefore either consists only of nodes in Plain, or has enough other
-	// nodes to meet the terms on their own.
+	// Plain holds the nodes that have already reported on the same rows without masking. A
+	// coordinator could subtract those reports from a fixed set's sum, which would expose the other
+	// members. A new set must therefore satisfy one of two conditions: all its members are in
+	// Plain, or its other members meet the privacy requirements on their own.
 	Plain map[string]bool
 	// Whole is true if each group is one fixed set. Otherwise, groups have their usual size, and
 	// each group contains smaller fixed sets. A node then sends a second masked input for its set
@@ -72,9 +73,9 @@ func (s Sets) Arrange(
 	return roster, within, a.excluded
 }
 
-// markFixedSets finds the fixed sets whose members are all present and all have evaluations, and
-// records the set in each member's fixedSet field. It returns the nodes that have evaluations but
-// belong to no set.
+// markFixedSets finds the existing fixed sets that can be summed in this round, and stores each set
+// in its members' fixedSet fields. A set can be summed if every member is present and has
+// evaluations. markFixedSets returns the nodes that have evaluations but belong to no fixed set.
 func markFixedSets(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
 	loose = byName(all)
 	maps.DeleteFunc(loose, func(_ string, c *candidate) bool { return !c.Validates })
@@ -112,8 +113,9 @@ func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*cand
 	return whole
 }
 
-// makeAdjacent reorders the nodes so that the members of each fixed or former set directly follow
-// the set's first member.
+// makeAdjacent reorders the nodes so that the members of each fixed set are next to each other, at
+// the position of the set's first member. It does the same for the sets that existed before the job
+// was regrouped.
 func makeAdjacent(nodes []*candidate) []*candidate {
 	rank := make(map[*candidate]int, len(nodes))
 	for i, c := range slices.Backward(nodes) {
@@ -123,8 +125,9 @@ func makeAdjacent(nodes []*candidate) []*candidate {
 		func(x, y *candidate) int { return cmp.Compare(rank[x.leader()], rank[y.leader()]) })
 }
 
-// leader returns the representative of c's fixed or former set, or c itself if it belongs to
-// neither.
+// leader returns the first member of c's fixed set, which serves to identify the set. If c has no
+// fixed set, leader uses c's set from before the job was regrouped. If c has neither, leader
+// returns c.
 func (c *candidate) leader() *candidate {
 	switch {
 	case c.fixedSet != nil:
@@ -135,9 +138,9 @@ func (c *candidate) leader() *candidate {
 	return c
 }
 
-// adjustBoundary returns the end index for the group nodes[from:end]. It lowers the index as
-// needed, so that the group is not too large and the boundary does not divide a fixed or former
-// set.
+// adjustBoundary returns the index at which to end a group that is planned as nodes[from:end]. It
+// lowers end until the group has at most MaxGroup members, and the boundary does not separate the
+// members of a current or former fixed set.
 func adjustBoundary(nodes []*candidate, from, end int) int {
 	parts := func(i int) bool { return i < len(nodes) && nodes[i].leader() == nodes[i-1].leader() }
 	end = min(end, from+MaxGroup)
@@ -147,8 +150,9 @@ func adjustBoundary(nodes []*candidate, from, end int) int {
 	return end
 }
 
-// sets returns the existing fixed sets that lie entirely within the group, and new sets. The new
-// sets are formed from the members that belong to no set yet (the loose argument).
+// sets returns the fixed sets within the group. It keeps each existing set whose members are all in
+// the group. It also forms new sets from the members listed in the loose argument, which belong to
+// no set yet.
 func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	setOf := func(members []*candidate) (s Set) {
 		for _, c := range members {
@@ -174,10 +178,12 @@ func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	return all
 }
 
-// divide splits a group into fixed sets, and adds each set to the arrangement as a group of its
-// own. If some members fit in no set, the group is kept whole instead. However, if the whole group
-// would not protect the members that sent no unmasked reports (see meetsTerms), it is still split,
-// and the leftover members are excluded.
+// divide splits a group into fixed sets, and adds each set to the round as a group of its own. If
+// some members fit in no set, divide normally adds the undivided group instead.
+//
+// The undivided group is not used if subtracting some members' earlier unmasked reports from its
+// sum would expose the other members (see meetsTerms). In that case, divide adds the sets and
+// excludes the leftover members from the round.
 func (a *arrangement) divide(d *draftGroup) {
 	sets, rest := split(d.job, d.members)
 	if len(rest) > 0 && meetsTerms(d.job, d.members) {
@@ -191,8 +197,10 @@ func (a *arrangement) divide(d *draftGroup) {
 	}
 }
 
-// meetsTerms reports whether a set still meets the terms if only its members that sent no unmasked
-// reports are counted (see candidate.hidden). It returns true if the set has no such members.
+// meetsTerms reports whether a fixed set still protects its members if some of them have sent
+// unmasked reports before. A coordinator could subtract those reports from the set's sum, so the
+// other members (see candidate.hidden) must meet the privacy requirements on their own. It returns
+// true if no member is marked as hidden.
 func meetsTerms(t Terms, set []*candidate) bool {
 	d := &draftGroup{job: t}
 	for _, c := range set {
@@ -203,8 +211,8 @@ func meetsTerms(t Terms, set []*candidate) bool {
 	return len(d.members) == 0 || d.slack() >= 0
 }
 
-// split forms the smallest sets that meet the terms, and adds the remaining nodes to those sets
-// where possible.
+// split divides nodes into the smallest fixed sets that meet the privacy requirements. It adds
+// leftover nodes to those sets where possible, and returns the nodes that fit nowhere as rest.
 //
 // Nodes without evaluations are placed last, because one such node prevents its whole set from
 // reporting evaluations. Nodes with stricter requirements need larger sets, so they are placed
@@ -230,8 +238,9 @@ func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) 
 	return sets, slices.DeleteFunc(rest, func(c *candidate) bool { return addToSet(sets, c) })
 }
 
-// reuseSets forms each former set again if all its members are among the given nodes and it still
-// meets the terms. It returns those sets and the remaining nodes.
+// reuseSets recreates the fixed sets that existed before the job was regrouped. A set is recreated
+// only if all its members are among the given nodes and it still meets the privacy requirements.
+// reuseSets returns the recreated sets and the remaining nodes.
 func reuseSets(t Terms, nodes []*candidate) (sets []*draftGroup, others []*candidate) {
 	others = slices.Clone(nodes)
 	for _, first := range nodes {
@@ -252,8 +261,9 @@ func reuseSets(t Terms, nodes []*candidate) (sets []*draftGroup, others []*candi
 	return sets, others
 }
 
-// grow builds a set from the first node by greedily adding the best-fitting nodes until the set
-// meets the terms. It returns nil if the set never does.
+// grow builds a fixed set that contains nodes[0]. It repeatedly adds the node that brings the set
+// closest to meeting the privacy requirements, until the set meets them. It returns the set and the
+// unused nodes, or nil if the nodes run out first.
 func grow(t Terms, nodes []*candidate) (d *draftGroup, others []*candidate) {
 	d, others = &draftGroup{job: t}, slices.Clone(nodes[1:])
 	for d.add(nodes[0]); d.slack() < 0; {
@@ -268,9 +278,9 @@ func grow(t Terms, nodes []*candidate) (d *draftGroup, others []*candidate) {
 	return d, others
 }
 
-// addToSet adds a node to a set that still meets the terms with that node, and reports whether it
-// found such a set. If several sets qualify, it chooses the smallest for a node with evaluations,
-// and the last for a node without.
+// addToSet adds a leftover node to one of the fixed sets, and reports whether it succeeded. The
+// enlarged set must still meet the privacy requirements. If several sets qualify, a node with
+// evaluations joins the smallest one, and a node without evaluations joins the last one.
 func addToSet(sets []*draftGroup, c *candidate) bool {
 	var best *draftGroup
 	for _, d := range slices.Backward(sets) {

@@ -35,8 +35,8 @@ func (v *View) ScanSum(r io.Reader, into *Sum) error {
 	return s.readData(r, into)
 }
 
-// readHeader reads the header of an encoded sum, checks that it belongs to this view, and returns a
-// Sum without data.
+// readHeader reads the header of an encoded masked sum, and checks that the sum was masked for v's
+// task, group and layout. It returns a Sum that has only the header fields set.
 func (v *View) readHeader(from io.Reader) (*Sum, error) {
 	r := reader{rest: make([]byte, v.layout.headerSize())}
 	if _, err := io.ReadFull(from, r.rest); err != nil {
@@ -82,8 +82,9 @@ func (s *Sum) readData(r io.Reader, into *Sum) error {
 	return nil
 }
 
-// admit checks that the sum o can be added to s, and makes sure that s has a writable buffer of the
-// right size.
+// admit prepares s for having the masked sum o added to it. It returns an error if the two sums
+// share a member or belong to different Views. Otherwise it makes sure that s has a writable buffer
+// of the right size.
 func (s *Sum) admit(o *Sum) error {
 	switch {
 	case s.members == 0:

@@ -6,15 +6,16 @@ import (
 	"slices"
 )
 
-// Sum is the sum of the masked inputs of some members of one view. A single masked input is also a
-// Sum. The zero value is empty, and adopts the view of the first sum that is added to it.
+// Sum is the sum of the masked inputs of some members of a group. A single masked input is also a
+// Sum. All inputs must have been masked with the same round parameters (View). The zero value is an
+// empty sum, which takes its View from the first sum that is added to it.
 type Sum struct {
 	view    [32]byte
 	members Set
 	check   uint64
 	layout  Layout
 	data    []byte
-	owned   bool // whether data may be modified in place
+	owned   bool // false if data is the caller's buffer, and must be copied before writing
 }
 
 var (
@@ -56,8 +57,8 @@ func (s *Sum) appendHeader(b []byte) []byte {
 // Members returns the members whose inputs are in the sum.
 func (s *Sum) Members() Set { return s.members }
 
-// Add adds o to s. Both must have the same view, and no members in common. Add does not retain o.
-// On error, s is unchanged.
+// Add adds o to s. Both sums must have been masked with the same View, and must have no members in
+// common. Add does not retain o. On error, s is unchanged.
 func (s *Sum) Add(o *Sum) error {
 	switch {
 	case o.members == 0:

@@ -14,7 +14,7 @@ const (
 	MaxGroup = 64
 )
 
-// Terms are the privacy requirements that every unmasked sum must meet.
+// Terms are the privacy requirements that a group must meet before a coordinator may see its sum.
 type Terms struct {
 	HideAmong int // minimum number of honest nodes in a sum; at least 2
 	Colluders int // number of members that may collude with a malicious coordinator
@@ -33,11 +33,12 @@ func (t Terms) Validate() error {
 }
 
 // Threshold returns the minimum number of nodes, in a group of n, that must participate in every
-// step. The result exceeds n if the group is too small for the terms.
+// step of the protocol. The result exceeds n if the group is too small to meet the requirements.
 //
-// Any two sets of that size have an honest node in common (2t > n + Colluders), so a coordinator
-// cannot get two different sets of survivors confirmed. Each such set contains at least HideAmong
-// honest nodes, and is large enough to be a group itself.
+// The threshold is more than half of n + Colluders, so any two subsets of that size have an honest
+// node in common. An honest node confirms only one set of survivors, so a coordinator cannot get
+// two different sets confirmed. A subset of that size also contains at least HideAmong honest
+// nodes, and is large enough to be a group itself.
 func (t Terms) Threshold(n int) int {
 	return max(t.minGroupSize(), (n+t.Colluders)/2+1)
 }
@@ -45,7 +46,8 @@ func (t Terms) Threshold(n int) int {
 // minGroupSize returns the size of the smallest group that meets the terms.
 func (t Terms) minGroupSize() int { return max(MinGroup, t.HideAmong+t.Colluders) }
 
-// join returns the weakest terms that satisfy both t and o.
+// join returns the weakest privacy requirements that satisfy both t and o, by taking the maximum of
+// each field.
 func (t Terms) join(o Terms) Terms {
 	return Terms{max(t.HideAmong, o.HideAmong), max(t.Colluders, o.Colluders)}
 }
@@ -60,8 +62,9 @@ type Demand struct {
 	Peers [][32]byte
 }
 
-// of returns the terms that the owner of members[self] requires of this group. Each member that the
-// owner has not pinned counts as one more colluder.
+// of returns the privacy requirements that the owner of the node members[self] has for this group.
+// If the owner pins trusted peers, each member that is not pinned adds one to the number of
+// colluders.
 func (d Demand) of(members []Member, self int) Terms {
 	t := d.Terms
 	if d.Peers == nil {

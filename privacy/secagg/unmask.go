@@ -28,14 +28,19 @@ func (t *Total) Read(section, offset int, dst []int64) {
 	s.unpack(dst, t.sections[section], offset)
 }
 
-// Unmask removes the masks from the sum of all survivors. It needs the share messages of all
-// sharers, and unmask replies (answers) that have passed CheckAnswer. It modifies none of its
-// arguments, so groups can be unmasked in parallel.
+// Unmask removes the masks from the sum of all survivors. The shares argument holds every sharer's
+// message from Node.Share. The answers argument holds the survivors' replies from Prepared.Unmask,
+// which must have passed CheckAnswer. Unmask modifies none of its arguments, so groups can be
+// unmasked in parallel.
 //
-// A wrong share is skipped in favour of another member's share. If too few valid shares remain, the
-// error wraps ErrTooFew; this is detected cheaply, and a call with more replies may succeed. After
-// a faulty dealer, a wrong mask or an overflow, the error wraps ErrBadSum, except as described for
-// ErrWrapped. Any faults that were detected are returned whether or not there is an error.
+// If a member revealed a wrong secret share, Unmask uses another member's share instead. If too few
+// valid shares remain, the error wraps ErrTooFew. This is detected cheaply, and a call with more
+// replies may succeed.
+//
+// The error wraps ErrBadSum if a member distributed invalid shares, a mask was wrong, or the sum
+// overflowed. For the last two causes, it is ErrWrapped instead if the layout has a Modular
+// section. The returned faults identify the members that violated the protocol, whether or not
+// there is an error.
 func (v *View) Unmask(
 	ctx context.Context, sum *Sum, shares, answers Messages,
 ) (*Total, []Fault, error) {
@@ -69,8 +74,8 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 	return v.group.checkQuorum("unmask replies", answers.Senders(), sum.members)
 }
 
-// remove adds the given masks to a copy of the sum, which cancels the masks that remain in it. It
-// then verifies the checksum.
+// remove unmasks a copy of the sum and verifies its checksum. The masks argument must hold the
+// opposites of the masks that are still in the sum, so that applying them cancels those masks.
 func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, error) {
 	data := make([]byte, len(sum.data))
 	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
@@ -101,21 +106,24 @@ func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, erro
 	return total, nil
 }
 
-// recovery reconstructs one seed of each sharer, and records which members are faulty.
+// recovery holds the coordinator's state while it reconstructs the members' mask seeds from the
+// revealed secret shares. It also records which members sent wrong shares.
 type recovery struct {
 	*View
 	survivors       Set
 	shares, answers Messages
 
 	wrongShares, wrongDealers Set
-	// holders is the set of members whose Lagrange coefficients are cached in factors. The set
-	// rarely changes from one seed to the next.
+	// holders is the set of members whose shares were used to reconstruct the previous seed. Their
+	// Lagrange coefficients are cached in factors, because the next seed usually uses the same
+	// members.
 	holders Set
 	factors []scalar
 }
 
-// masks returns the masks that cancel those remaining in the sum: the survivors' own masks, and
-// their pairwise masks with the nodes that dropped out.
+// masks returns the masks that must be applied to unmask the survivors' sum. They cancel the two
+// kinds of mask that are still in the sum: each survivor's own mask, and the pairwise masks between
+// survivors and members that dropped out.
 func (r *recovery) masks() ([]mask, error) {
 	var seeds [MaxGroup][]byte
 	defer eraseAll(&seeds)
@@ -143,15 +151,17 @@ func (r *recovery) masks() ([]mask, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%w: member %d: %w", ErrBadSum, i, err)
 			}
-			// the mask that the missing node would have added
+			// Apply the pairwise mask that the dropped-out member would have applied. It cancels
+			// the opposite mask in survivor i's input.
 			masks = append(masks, r.pairMask(secret, lost, i))
 		}
 	}
 	return masks, nil
 }
 
-// seed recovers one seed of the member with index dealer. It skips shares that do not match their
-// hashes, and uses the first valid shares, up to the threshold.
+// seed reconstructs one mask seed of the member with index dealer, from the secret shares that the
+// survivors revealed. It skips shares that do not match their hashes, and uses only as many valid
+// shares as the threshold requires.
 func (r *recovery) seed(dealer int) ([]byte, error) {
 	g, which := r.group, revealed(r.survivors, dealer)
 	var holders Set
@@ -177,7 +187,9 @@ func (r *recovery) seed(dealer int) ([]byte, error) {
 	return seed, nil
 }
 
-// committedTo reports whether seed matches the commitment in the member's announced keys.
+// committedTo reports whether a reconstructed seed is the one that the member announced at the
+// start of the round. The seed of the member's own mask must match the announced hash. The seed of
+// its pairwise masks must produce the announced public key.
 func (m *Member) committedTo(which int, seed []byte) bool {
 	if which == ownSeed {
 		return digest("seed", seed) == m.seedHash

@@ -15,7 +15,8 @@ type View struct {
 	digest  [32]byte
 }
 
-// View returns the view of a group once its sharers are fixed.
+// View returns the parameters that the group's members must agree on before they mask their inputs.
+// Call it once the set of sharers is final.
 func (g *Group) View(sharers Set, l Layout) (*View, error) {
 	if err := g.checkQuorum("sharers", sharers, g.all()); err != nil {
 		return nil, err
@@ -48,7 +49,8 @@ func (v *View) ReadInput(member int, payload []byte) (*Sum, error) {
 	return s, nil
 }
 
-// outcome returns the digest that survivors sign, which covers the view and the set of survivors.
+// outcome returns the digest that each survivor signs to confirm who is in the sum. It covers the
+// digest of the group's View and the set of survivors.
 func outcome(view [32]byte, survivors Set) [32]byte {
 	return digest("survivors", view[:], le.AppendUint64(nil, uint64(survivors)))
 }
@@ -58,8 +60,8 @@ func (v *View) CheckConfirmation(member int, survivors Set, msg []byte) error {
 	return v.checkSigned("confirmation", member, survivors, msg, 0)
 }
 
-// CheckAnswer verifies the size and signature of a member's unmask reply, the result of
-// Prepared.Unmask. View.Unmask checks the shares in the reply.
+// CheckAnswer verifies the size and signature of the message that a member's Prepared.Unmask
+// returned. It does not check the secret shares in the message; View.Unmask does that.
 func (v *View) CheckAnswer(member int, survivors Set, msg []byte) error {
 	return v.checkSigned("answer", member, survivors, msg, v.sharers.Len()*shareSize)
 }
@@ -75,9 +77,10 @@ func (v *View) checkSigned(what string, member int, survivors Set, msg []byte, s
 	return nil
 }
 
-// Certificate returns the message to send to every survivor for Prepared.Unmask. The confirmations
-// must have passed CheckConfirmation. The certificate contains only as many of them as the
-// threshold requires.
+// Certificate combines the survivors' confirmations into proof that they agree on who is in the
+// sum. The coordinator sends the result to every survivor, which passes it to Prepared.Unmask. The
+// confirmations must have passed CheckConfirmation. Only as many of them as the threshold requires
+// are included.
 func (g *Group) Certificate(confirmations Messages) ([]byte, error) {
 	signers := confirmations.Senders().first(g.Threshold())
 	if err := g.checkQuorum("confirmations", signers, g.all()); err != nil {

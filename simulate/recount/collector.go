@@ -13,9 +13,11 @@ import (
 // Use its Holding and Receipt methods as callbacks in a node.Observer; all nodes can share one
 // Collector. The zero value is ready to use, and it is safe for concurrent use.
 type Collector struct {
-	mu    sync.Mutex // guards the fields below
-	held  []Held
-	jobs  map[string][]*choirv1.JobSpec    // each job's spec as submitted and after each job update
+	mu   sync.Mutex // guards the fields below
+	held []Held
+	// jobs holds the versions of each job's spec, keyed by job name. The first is the submitted
+	// spec, and each later change to the job adds one.
+	jobs  map[string][]*choirv1.JobSpec
 	plain map[attemptKey]map[string][]byte // unmasked payloads, by attempt and node
 }
 
@@ -29,8 +31,8 @@ func (k *Collector) Job(spec *choirv1.JobSpec) {
 	k.jobs[spec.Name] = []*choirv1.JobSpec{spec}
 }
 
-// Update records the new spec of a job that was registered with Job. Call it for each job update
-// that takes effect, in order.
+// Update records a change to the spec of a job that was registered with Job. Call it for each
+// change that takes effect, in order.
 func (k *Collector) Update(spec *choirv1.JobSpec) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -41,7 +43,9 @@ func (k *Collector) Update(spec *choirv1.JobSpec) {
 
 // Holding records the unmasked payload of an update that a node is about to mask.
 func (k *Collector) Holding(job string, round uint64, number uint32, payload []byte) {
-	h, _, _ := updatecodec.ReadHeader(payload) // if this fails, Recount reports the update as missing
+	// The error can be ignored. If the header is unreadable, Recount later reports the node's
+	// update as missing.
+	h, _, _ := updatecodec.ReadHeader(payload)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	a := attemptKey{job, round, number}

@@ -18,11 +18,12 @@ import (
 
 // maskedAttempt holds the audit records of a masked attempt.
 type maskedAttempt struct {
-	opened    *audit.RoundOpened
-	run       audit.RunPlanned // zero if the job has no planned run
-	updated   int              // number of job updates before this attempt
+	opened *audit.RoundOpened
+	// run is the job's latest RunPlanned record before this attempt. It is zero if there is none.
+	run       audit.RunPlanned
+	updated   int // number of changes to the job's spec before this attempt
 	steps     []int32
-	fixed     *audit.GroupsFixed // nil in an unmasked round
+	fixed     *audit.GroupsFixed // the round's groups; nil if the round is not masked
 	sharers   *audit.SharersFixed
 	confirmed *audit.GroupsConfirmed
 	summed    *audit.GroupsCounted
@@ -30,12 +31,14 @@ type maskedAttempt struct {
 	before    *maskedAttempt // the job's previous closed round; may be nil
 }
 
-// maskedSum returns the expected sum of a masked round; see expectedSum. The round's groups were
-// formed either in the round itself or in advance, during the previous round, and the audit log
-// does not record which. maskedSum therefore tries the second case if the first does not match.
+// maskedSum returns the sum that a masked round should have produced; see expectedSum. That sum
+// depends on the aggregation weights that the group members announced, including members that later
+// dropped out.
 //
-// The difference matters for members that dropped out. If the groups were formed in advance, such a
-// member announced the weight of its update from the previous round.
+// Members announce their weights when the groups are formed. This happens either in the round
+// itself or in advance, during the previous round, and the audit log does not record which.
+// maskedSum first assumes the round itself. If the result does not match the recorded sum, it tries
+// again, giving each dropped-out member the weight of its update from the previous round.
 func (k *Collector) maskedSum(
 	a attemptKey, r *attemptRecords, held []Held,
 ) (*fedavg.Sum, int, error) {
@@ -45,7 +48,7 @@ func (k *Collector) maskedSum(
 		return sum, leftOut, err
 	}
 	_, announced, _ := k.updates(attemptKey{a.job, b.opened.Round, b.opened.Attempt}, b,
-		// any error is reported when the previous round is recounted
+		// Ignore errors here. They are reported when the previous round itself is recounted.
 		slices.Concat(b.fixed.Members(b.opened.Cohort)...), nil)
 	for _, h := range held {
 		delete(announced, h.Receipt.Node)
@@ -57,11 +60,12 @@ func (k *Collector) maskedSum(
 }
 
 // expectedSum returns the correct sum for a closed masked round. It adds up the survivors' updates
-// in each group that was counted, in the same encoding but without masks. leftOut is the number of
-// receipts from the groups that were not counted.
+// in the same encoding as the nodes used, but without masks. It includes only the groups that the
+// audit log lists as part of the round's sum. leftOut is the number of receipts from the other
+// groups.
 //
-// The ahead argument may be nil. For each member that it lists, the announced weight is taken from
-// the given earlier update.
+// The ahead argument is for groups that were formed in advance, and may be nil. It maps a member's
+// name to the member's update from the previous round, from which its announced weight is taken.
 func (k *Collector) expectedSum(
 	a attemptKey, r *maskedAttempt, held []Held, ahead map[string]*updatecodec.PendingUpdate,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
@@ -115,7 +119,8 @@ func (k *Collector) expectedSum(
 	return total, leftOut, nil
 }
 
-// addSets adds the evaluations of a group's complete fixed sets to the group's sum.
+// addSets adds the evaluations of a group's fixed sets to the group's sum. It skips a set unless
+// every member survived and sent evaluations.
 func (r *maskedAttempt) addSets(
 	round updatecodec.Round, sum *fedavg.Sum, group int, survivors secagg.Set, members []string,
 	updates map[string]*updatecodec.PendingUpdate,
@@ -156,7 +161,8 @@ func (r *maskedAttempt) check() error {
 	return nil
 }
 
-// updates returns a round's encoding, and the updates that the group members held before masking.
+// updates returns the parameters with which a masked round's updates were encoded, and each group
+// member's update as it was before masking.
 func (k *Collector) updates(
 	a attemptKey, r *maskedAttempt, members []string, ahead map[string]*updatecodec.PendingUpdate,
 ) (round updatecodec.Round, updates map[string]*updatecodec.PendingUpdate, err error) {
@@ -183,7 +189,9 @@ func (k *Collector) updates(
 		p, err := fedavg.DecodePayload(k.plain[a][name])
 		if err == nil {
 			own := round
-			if round.Tally != nil { // updates other than counts already have their public weight
+			// If nodes send counts, such as tree histograms, an update does not store the weight
+			// that the node announced. Derive that weight from the update's number of rows.
+			if round.Tally != nil {
 				own = round.SetCoarseWeight(&p.Update)
 			}
 			updates[name], err = own.NewPending(&p.Update, seeds.Derive("choir/node/v1", seed, name,
@@ -194,8 +202,10 @@ func (k *Collector) updates(
 		}
 		maxWeight = max(maxWeight, updates[name].Weight())
 	}
-	// In a round that sums counts, the counts may cover only some of a node's rows. The weight that
-	// the node announced then cannot be derived from its update, so the weight unit is not checked.
+	// The round's recorded weight unit should be the largest announced weight, rounded up to a
+	// power of two. This cannot always be checked if nodes send counts, such as tree histograms.
+	// The counts may cover only some of a node's rows, and the announced weight then cannot be
+	// derived from the update.
 	known := round.Tally == nil || maxWeight < fedavg.MaxWeight && r.run.Train == audit.Window{}
 	if unit := int64(1) << bits.Len64(maxWeight-1); r.fixed.Unit != unit && known {
 		return round, nil, fmt.Errorf("the round's recorded weight unit is %d; expected %d for the "+
@@ -205,10 +215,10 @@ func (k *Collector) updates(
 	return round, updates, nil
 }
 
-// jobWithReview returns the job with its Review field set to the layout that a round's updates use.
-// A review holds the extra statistics that nodes report in an evaluation round; see package review.
-// The audit log does not record which models were reviewed, but each possible layout has a distinct
-// length, so the length of an update identifies it.
+// jobWithReview returns the job with its Review field set to match a round's updates. That field
+// describes the extra statistics that nodes report in an evaluation round; see package review. The
+// audit log does not record which models these statistics cover. Each possible choice gives a
+// different number of values, so jobWithReview infers the choice from the length of an update.
 func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
@@ -222,9 +232,9 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 	return job
 }
 
-// evaluates reports whether a group sends evaluations. It does so only if, whichever members drop
-// out, enough of the survivors have validation rows. This repeats the rule of
-// secagg.Group.Evaluates.
+// evaluates reports whether a group's members send their evaluation metrics. They do so only if
+// enough survivors are certain to have validation rows, whichever members drop out. This repeats
+// the rule of secagg.Group.Evaluates.
 func (r *maskedAttempt) evaluates(
 	group int, members []string, updates map[string]*updatecodec.PendingUpdate,
 ) bool {

@@ -35,13 +35,17 @@ type Tally struct {
 	Receipts int // receipts held by nodes, excluding those for abandoned attempts
 	Counted  int // updates that were counted in these rounds, according to the audit records
 	Lost     int // receipts whose update was not counted
-	Twice    int // extra updates from nodes that were counted more than once in an attempt
+	// Twice is the number of duplicate updates. It increases each time the audit log counts another
+	// update from the same node in the same attempt.
+	Twice    int
 	Problems []string
-	LeftOut  int // updates included in Counted whose group was never unmasked
+	// LeftOut is the number of accepted updates that are missing from their round's sum, because
+	// their group was never unmasked. Counted includes these updates.
+	LeftOut int
 }
 
-// OK reports whether every receipt was counted once, and every committed sum of a closed round is
-// the sum of its updates.
+// OK reports whether the recount found no problems. Every update with a receipt was then counted
+// exactly once, and the recorded sum of each closed round equals the sum of its updates.
 func (t Tally) OK() bool { return t.Lost == 0 && t.Twice == 0 && len(t.Problems) == 0 }
 
 type attemptKey struct {
@@ -59,7 +63,8 @@ type attemptRecords struct {
 	maskedAttempt
 }
 
-// Recount sums the confirmed payloads of each round, and compares the sums with the audit records.
+// Recount checks the audit records against the updates for which nodes have receipts. For each
+// round, it sums the payloads of those updates, and compares the result with the recorded sum.
 func Recount(held []Held, records []audit.Record) Tally {
 	return (&Collector{held: held}).Recount(records)
 }
@@ -92,7 +97,8 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 		case r.closed != nil:
 			r.before, last[a.job] = last[a.job], &r.maskedAttempt
 			t.recountRound(k, a, r, mine[a])
-		// updates of an abandoned attempt are not counted
+		// This attempt has accepted updates but never closed. That is a problem unless the attempt
+		// was abandoned, because the updates of an abandoned attempt are not meant to be counted.
 		case !r.abandoned && len(mine[a])+len(r.counted) > 0:
 			t.Receipts += len(mine[a])
 			t.Lost += len(mine[a])
@@ -104,10 +110,12 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 	return t
 }
 
-// readRecords assigns each audit record to its attempt. The callback (at) returns the entry for an
-// attempt.
+// readRecords groups the audit records by attempt. It stores each record in the attemptRecords that
+// the callback (at) returns for the record's attempt.
 func readRecords(records []audit.Record, at func(attemptKey) *attemptRecords) {
-	runs, updated := map[string]audit.RunPlanned{}, map[string]int{} // by job
+	// Track each job's latest run plan and the number of changes to its spec so far, keyed by job
+	// name.
+	runs, updated := map[string]audit.RunPlanned{}, map[string]int{}
 	for _, r := range records {
 		switch r := r.(type) {
 		case *audit.RunPlanned:
@@ -190,7 +198,7 @@ func (t *Tally) addProblem(a attemptKey, err error) {
 
 // dedupeReceipts drops repeated receipts for the same update.
 func dedupeReceipts(held []Held) []Held {
-	// an update's digest includes its attempt, so the digest alone is a unique key
+	// The digest alone identifies an update, because the hashed payload includes the attempt.
 	seen := map[[32]byte]bool{}
 	return slices.DeleteFunc(slices.Clone(held), func(h Held) bool {
 		duplicate := seen[h.Receipt.Update]
@@ -232,8 +240,9 @@ func sumPayloads(held []Held) (*fedavg.Sum, error) {
 		if i == 0 {
 			sum = fedavg.NewSum(shapeOf(p))
 		}
-		// In a round that only evaluates, nodes that run an older version send no scalars (the
-		// review results). Treat missing scalars as zeros.
+		// In an evaluation-only round, nodes report extra statistics in the Scalars field (see
+		// package review). Nodes that run an older version of choir omit them, so treat missing
+		// scalars as zeros.
 		if len(p.Vectors) == 0 && len(p.Evaluations) > 0 {
 			n := max(len(sum.Scalars), len(p.Scalars))
 			for _, scalars := range []*[]int64{&sum.Scalars, &p.Scalars} {
