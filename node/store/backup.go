@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/ingest"
@@ -157,6 +158,8 @@ func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 		return b.Names, nil
 	case slices.Contains(b.Names, only):
 		return []string{only}, nil
+	case slices.Contains(b.Names, names.Resolve(only)):
+		return []string{names.Resolve(only)}, nil
 	}
 	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; its tables are: %s",
 		table.ShortName(only), strings.Join(b.Names, ", ")), ErrNoTable)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
@@ -14,6 +15,7 @@ import (
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/names"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -67,6 +69,24 @@ func (n Flag) OpenData(
 		return runningNode{control}, func() error { return nil }, nil
 	}
 	return h, done, err
+}
+
+// ResolveTable returns the stored name of the table that a user named. A schema may give its table
+// any name, so the name is replaced with its identifier only if a table has that identifier and no
+// table has the name itself.
+func ResolveTable(ctx context.Context, h Data, name string) string {
+	id := names.Resolve(name)
+	if id == name {
+		return name
+	}
+	tables, _ := h.Tables(ctx) // the command's next call reports any error
+	exists := func(name string) bool {
+		return slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == name })
+	}
+	if exists(id) && !exists(name) {
+		return id
+	}
+	return name
 }
 
 // openStore opens the data of a stopped node.

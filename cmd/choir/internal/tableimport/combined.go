@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
@@ -142,6 +143,7 @@ func (c *Command) nodeReadOptions(
 		return nil, src, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard} // the import prints the same notes
 	if _, schema, err = c.chooseTable(ctx, quiet, newDryRunData(h)); err != nil {
 		return nil, src, err

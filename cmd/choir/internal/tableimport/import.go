@@ -204,6 +204,7 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	before, err := h.Tables(ctx)
 	if err != nil {
 		return err

@@ -48,6 +48,7 @@ func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, ki
 		return
 	}
 	if h, done, err := c.OpenData(ctx, t); err == nil {
+		c.Table = localnode.ResolveTable(ctx, h, c.Table)
 		c.recordRejection(ctx, h, kind)
 		_ = done()
 	}

@@ -17,7 +17,7 @@ type backupCommand struct {
 	localnode.Flag
 	cli.OutputFlag
 	backupfile.WriteFlags
-	Table string `help:"Back up only this table. Default: all." placeholder:"NAME" identifier:""`
+	Table string `help:"Back up only this table. Default: all." placeholder:"NAME"`
 
 	SkipDamaged bool `help:"Skip damaged blocks of rows, and report how many rows are missing from the backup."`
 
@@ -48,6 +48,7 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	b, err := h.Budget()
 	switch {
 	case c.Successor != "" && err == nil:

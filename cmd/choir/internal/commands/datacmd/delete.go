@@ -42,6 +42,7 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	removed, err := h.WithTable(cmp.Or(c.Table, tableOfImport(ctx, h, c.ID))).Delete(ctx, c.ID)
 	if errors.Is(err, store.ErrWhichTable) {
 		return tableimport.TableHint(err)

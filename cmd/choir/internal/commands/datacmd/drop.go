@@ -16,7 +16,7 @@ import (
 type dropCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Table string `arg:"" help:"The table, from choir data list." identifier:""`
+	Table string `arg:"" help:"The table, from choir data list."`
 	Yes   bool   `help:"Do not ask for confirmation."`
 }
 
@@ -41,6 +41,7 @@ func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	removed, err := h.WithTable(c.Table).Drop(ctx)
 	switch {
 	case err != nil:

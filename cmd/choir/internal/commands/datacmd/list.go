@@ -71,7 +71,7 @@ func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
 type listCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Table string `help:"List only this table. Default: all." placeholder:"NAME" identifier:""`
+	Table string `help:"List only this table. Default: all." placeholder:"NAME"`
 }
 
 // Help returns the detailed text for --help.
@@ -84,6 +84,7 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	return printData(ctx, t, c.OutputFlag, h, c.Table)
 }
 

@@ -17,7 +17,7 @@ import (
 type repairCommand struct {
 	localnode.Flag
 	cli.OutputFlag
-	Table  string `help:"Repair only this table. Default: all." placeholder:"NAME" identifier:""`
+	Table  string `help:"Repair only this table. Default: all." placeholder:"NAME"`
 	DryRun bool   `help:"Show what would be dropped without changing anything."`
 	Yes    bool   `help:"Drop damaged rows without asking for confirmation."`
 }
@@ -38,6 +38,7 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	h = h.WithTable(c.Table)
 	if !c.Yes && !c.DryRun {
 		if err := confirmLoss(ctx, t, h); err != nil {

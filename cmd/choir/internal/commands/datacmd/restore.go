@@ -20,7 +20,7 @@ type restoreCommand struct {
 	cli.OutputFlag
 	backupfile.ReadFlags
 	localnode.ClaimFlags
-	Table string `help:"Restore only this table. Default: all tables in the backup." placeholder:"NAME" identifier:""`
+	Table string `help:"Restore only this table. Default: all tables in the backup." placeholder:"NAME"`
 }
 
 // Help returns the detailed text for --help.
@@ -64,6 +64,7 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if err != nil {
 		return backupfile.WithHint(err)
 	}
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	spent, err := b.Succeed(ctx, claim)
 	if err != nil && c.Given() {
 		return usererr.WithHint(err,

@@ -89,6 +89,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, done()) }()
+	c.Table = localnode.ResolveTable(ctx, h, c.Table)
 	h, schema, err := c.SchemaOf(ctx, t, h, c.File, false)
 	if err == nil && schema != nil && c.Zone != "" {
 		schema, err = tableimport.SetZone(ctx, t.Err, h, c.Zone)
