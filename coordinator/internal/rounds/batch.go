@@ -37,16 +37,17 @@ type batchBody struct {
 	write   func(io.Writer) error
 }
 
-// newBatchBody chooses the smallest storage format for a batch of updates that all recipients can
-// decrypt. The recipients are the coordinators' public epoch keys. sumSize is the encoded size of
-// the sum of the updates. The each argument is true if the algorithm needs individual updates.
+// newBatchBody encodes a batch of updates in the smallest format that every recipient can decrypt.
+// The recipients are the coordinators' public epoch keys. sumSize is the encoded size of the sum of
+// the updates. If keepUpdates is true, the batch holds the individual updates, not just their sum.
 func newBatchBody(
-	updates []*intake.Update, sum updatecodec.Sum, sumSize int64, each bool, recipients []string,
+	updates []*intake.Update, sum updatecodec.Sum, sumSize int64, keepUpdates bool,
+	recipients []string,
 ) batchBody {
 	switch size, open := envelopesSize(updates, recipients); {
-	case open && (each || size <= sumSize):
+	case open && (keepUpdates || size <= sumSize):
 		return batchBody{size + 16, func(w io.Writer) error { return writeEnvelopes(w, updates) }}
-	case each:
+	case keepUpdates:
 		return payloadsBody(updates, recipients)
 	}
 	return sealedBody(batchPartial, sumSize, recipients, func(w io.Writer) error {

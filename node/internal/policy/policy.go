@@ -94,8 +94,9 @@ func (p Rules) Check() error {
 	case p.Noise != "" && p.Noise != mechanism.OwnNoise && !p.TrustsPeers():
 		return setting.Errorf("Policy.Noise", " is %.40q; expected own or shared", p.Noise)
 	case p.TrustsPeers() && !p.pinned():
-		return setting.Errorf("Policy.Noise", " is shared, which requires policy.peers: otherwise a "+
-			"malicious coordinator could fill a group with nodes that add no noise")
+		return setting.Errorf("Policy.Noise", " is shared, which requires policy.peers to list the "+
+			"nodes that you trust; without that list, a malicious coordinator could fill a group with "+
+			"nodes that add no noise")
 	}
 	if p.Protect != "" && p.Protect != fedavg.ProtectExample &&
 		(p.Protect != fedavg.ProtectNone || p.Protects()) {

@@ -22,7 +22,7 @@ import (
 type UnsealKeys struct {
 	// how the keys in dir are decrypted at startup: file, systemd-credential or passphrase. After a
 	// change, run choir node reseal or choir coordinator reseal; see
-	// docs/how-to/certificates.md#what-opens-the-keys
+	// docs/how-to/certificates.md#protect-keys-on-disk
 	Unseal string `yaml:"unseal"`
 	// with unseal: passphrase, a file (mode 0600) whose first line is the passphrase; default:
 	// prompt on the terminal
