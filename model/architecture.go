@@ -116,8 +116,9 @@ func (a Architecture) CheckColumns(s *schemas.Schema) error {
 	return catalogue.CheckNamed(a.Name, s)
 }
 
-// Spec returns the network specification for the given input shape and number of outputs. The ids
-// argument has the same meaning as in [Named].
+// Spec returns the network specification for the given input shape and number of outputs. For an
+// architecture that takes ids as input, the last arguments give the numbers of distinct ids, such
+// as the numbers of users and items. See [Named].
 func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	spec := Spec{Input: input, Layers: a.Layers}
 	switch {
@@ -145,7 +146,9 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	if losses.IsWindow(a.Loss) {
 		outputs = WindowOutputs
 	}
-	if a.Hidden != nil && a.Name == "mlp" { // Named rejects unknown names below
+	// Only mlp is built here with custom hidden layers. An unknown architecture name falls through
+	// to the call of Named below, which rejects it.
+	if a.Hidden != nil && a.Name == "mlp" {
 		spec.Layers, spec.Loss = nn.HiddenLayers(len(input) > 1, a.Hidden, outputs)
 	} else if a.Name == WideDeepName && (a.schema != nil || a.Hidden != nil) {
 		spec = Spec(catalogue.WideDeepFor(a.schema, input, a.Hidden, outputs))
@@ -182,7 +185,9 @@ func (a Architecture) freeze(spec Spec, compiled *Network) (Spec, error) {
 		if err != nil {
 			return spec, setting.Errorf("architecture.frozen", " %w", err)
 		}
-		spec.Layers = append(layers, spec.Layers[len(layers):]...) // keep a trailing counts layer
+		// Freeze returns only the neural network's layers. A recommender may end with an extra
+		// layer of item co-occurrence counts, which must be kept.
+		spec.Layers = append(layers, spec.Layers[len(layers):]...)
 	}
 	return spec, nil
 }

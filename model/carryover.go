@@ -48,7 +48,9 @@ func (f nativeFormat) carryOver(schema *schemas.Schema, network *Network) (*Mode
 	if err == nil {
 		grown.Params, err = network.compiled.Inherit(m.Network.compiled, m.Params, ids)
 	}
-	if err == nil { // id columns have no statistics, so the old ones still apply
+	// The new schema only adds item ids. Id columns have no statistics, so the model's existing
+	// statistics remain valid.
+	if err == nil {
 		grown.Statistics, err = schemas.DecodeStatistics(schema, m.Statistics.Encode())
 	}
 	if err != nil {

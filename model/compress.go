@@ -51,11 +51,13 @@ func (n *Network) Soften(out []float32) {
 // given, the biases of dense and convolutional layers are corrected for the mean contribution of
 // the removed weights. This allows more pruning at the same accuracy.
 //
-// Folding batch normalisation into layers makes their magnitudes incomparable. PruneInt8 therefore
-// has a second ranking, which compares each weight only with the other weights of the same output.
-// With examples, it uses this ranking for a convolutional network if the outputs on x then change
-// much less. Without examples, it uses this ranking if the network has frozen layers, as imported
-// networks do.
+// If batch normalisation has been folded into the weights, the magnitudes of different layers are
+// not comparable. PruneInt8 can therefore rank weights relatively instead, comparing each weight
+// only with the other weights of the same output. It does so in two cases:
+//
+//   - Examples are given, the network is convolutional, and relative ranking changes the outputs on
+//     x much less.
+//   - No examples are given, and the network has frozen layers, as imported networks do.
 func PruneInt8(n *Network, params []float32, share float64, x []float32) ([]Int8Tensor, error) {
 	if !(share > 0 && share < 1) {
 		return nil, fmt.Errorf("the share of weights to prune is %v; expected more than 0 and "+
@@ -76,8 +78,8 @@ func PruneInt8(n *Network, params []float32, share float64, x []float32) ([]Int8
 func (n *Network) pruned(params []float32, share float64, x []float32) []float32 {
 	by := func(rule func(flat.Layout, []float32, float64)) []float32 {
 		pruned := slices.Clone(params)
-		// Do not prune a counts layer: its magnitudes are not comparable with the network's
-		// weights.
+		// A recommender may end with a layer of item co-occurrence counts. Exclude that layer from
+		// pruning, because its values are not on the same scale as the neural network's weights.
 		rule(cmp.Or(n.trained, n).compiled.Tensors, pruned, share)
 		if net := n.compiled.Net; net != nil && len(x) > 0 {
 			net.CorrectBiases(params, pruned, x)

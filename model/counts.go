@@ -2,12 +2,12 @@ package model
 
 import "choir.example/model/internal/families"
 
-// MaxCountedItems is the maximum number of item ids in a counts model. The limit exists because
-// nodes send a count for each pair of items.
+// MaxCountedItems is the maximum number of item ids in a recommender that uses co-occurrence
+// counts. The limit exists because nodes send a count for each pair of items.
 const MaxCountedItems = families.MaxCountedItems
 
-// Pairs returns the length of the table that CountPairs returns, or 0 if the network has no counts
-// layer.
+// Pairs returns the length of the table of item co-occurrence counts that CountPairs returns. It
+// returns 0 if the network does not use such counts.
 func (n *Network) Pairs() int {
 	if t := n.compiled.Tally(1, 0); t != nil {
 		return t.Len()
@@ -22,9 +22,10 @@ func (n *Network) CountPairs(x, y []float32) ([]int32, error) {
 	return n.compiled.Tally(1, 0).Contribute(nil, x, y, nil)
 }
 
-// SetCounts sets the parameters of the network's counts layer from a table returned by CountPairs,
-// or from a sum of such tables. The result is bit-identical on every processor. Negative counts,
-// which only a Byzantine node would send, are treated as 0.
+// SetCounts sets the parameters of a recommender's co-occurrence layer from a table of item pair
+// counts. The table is a result of CountPairs, or a sum of such results. The parameters are
+// bit-identical on every processor. Negative counts, which only a Byzantine node would send, are
+// treated as 0.
 func SetCounts[T int32 | int64](n *Network, params []float32, table []T) {
 	families.Advance(n.compiled.Tally(1, 0), params, table)
 }

@@ -202,8 +202,9 @@ func (m trainerFormat) fromLayers() (*Network, []float32, error) {
 	return n, params, err
 }
 
-// onnx returns the trainer's graph filled with the model's tensors. If the trainer saved no graph,
-// onnx exports the model converted to choir's layers.
+// onnx exports an external model as an ONNX file. If the trainer saved an ONNX graph, the result is
+// that graph with the model's tensors filled in. Otherwise the model is first converted to choir's
+// own layers.
 func (m trainerFormat) onnx(o ONNXOptions) ([]byte, error) {
 	if m.External.Graph != nil {
 		file := onnx.FillInitializers(m.External.Graph, external.InOriginalTypes(m.External, m.Params))

@@ -13,9 +13,9 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// graphParityProperty is the ONNX metadata key with which a trainer declares that its graph gives
-// the same predictions as the trainer itself. They can differ, for example because the graph does
-// not include a custom predictor function.
+// graphParityProperty is an ONNX metadata key. A trainer sets it to declare that its exported graph
+// gives the same predictions as the trainer itself. This is not always so: for example, the graph
+// does not include a custom predictor function.
 const graphParityProperty = "choir.answers"
 
 // fromGraph imports the trainer's ONNX graph. The resulting network has the job's features as

@@ -24,7 +24,8 @@ type format interface {
 	onnx(ONNXOptions) ([]byte, error)
 }
 
-// The capabilities that a model's family must have to be stored in each format.
+// These variables state the capability that a kind of model needs in order to be stored in each
+// file format: choir's own format, or the format that keeps an external trainer's tensors.
 var (
 	nativeFormatNeeds = capability.Part{Name: "a model file in choir's native format",
 		Needs: capability.Native, Instead: "use the model file of a release"}
@@ -115,17 +116,18 @@ func CheckFile(b []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	// Valid files with external or frozen tensors order them differently, so decode the whole file
-	// to check it.
+	// The quick check expects the tensors in canonical order, but valid files with external or
+	// frozen tensors use a different order. If that check fails, decode the whole file to find out
+	// whether it is valid.
 	if f.CheckCanonical() != nil {
 		_, err = DecodeAny(b)
 	}
 	return err
 }
 
-// checkSupports returns an error if the network's family lacks a capability that the format
-// requires. The error is about a model file rather than a job, so the name of the job setting is
-// stripped from it.
+// checkSupports returns an error if this kind of network cannot be stored in the given file format.
+// capability.Check wraps its error with the name of a job setting. That wrapper is removed, because
+// no job is involved here.
 func (n *Network) checkSupports(format capability.Part) error {
 	return errors.Unwrap(capability.Check(format, n.compiled.Part))
 }

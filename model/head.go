@@ -46,11 +46,13 @@ const (
 	RecommendBoth   = "both"
 )
 
-// recommenders maps each value of Head.Recommend that adds a final layer to the kind of that layer.
+// recommenders maps a value of Head.Recommend to the kind of final layer that it adds to the
+// network. Values that add no layer are absent.
 var recommenders = map[string]string{RecommendCounts: families.CountsKind,
 	RecommendBoth: families.MixedKind}
 
-// maxNeighbours is the maximum number of neighbours per item that a counts model keeps.
+// maxNeighbours is the maximum number of related items that a co-occurrence recommender keeps for
+// each item.
 const maxNeighbours = 64
 
 // CheckLabel returns an error if a setting does not apply to the given kind of label.

@@ -76,8 +76,8 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 	return m, nil
 }
 
-// warn passes the warnings that the find function returns to the Warn callback. It does not call
-// find if Warn is nil, because find may read the whole file again.
+// warn calls the given function to look for warnings, and passes each one to the Warn callback. If
+// Warn is nil, it skips the search, which may read the whole file again.
 func (from ONNXSource) warn(find func() []string) {
 	if from.Warn == nil {
 		return

@@ -130,7 +130,8 @@ func Clip(q []int32, clipSquared int64) {
 		}
 		scale := math.Sqrt(float64(clipSquared) / squared)
 		for i, v := range q {
-			q[i] = int32(math.Trunc(float64(v) * scale)) // toward zero, so the norm only shrinks
+			// Round towards zero, so that rounding cannot increase the norm.
+			q[i] = int32(math.Trunc(float64(v) * scale))
 		}
 	}
 }
@@ -150,7 +151,8 @@ func PackInts[T Int](dst []byte, v []T) []byte { return PackWidth(dst, v, Width(
 // PackWidth is like PackInts, for callers that have already computed Width(v).
 func PackWidth[T Int](dst []byte, v []T, width int) []byte {
 	dst = append(dst, byte(width))
-	start, size := len(dst), len(v)*width+8 // extra space for the last 8-byte store
+	// packBody writes 8 bytes at a time, so reserve 8 spare bytes for its last write.
+	start, size := len(dst), len(v)*width+8
 	dst = slices.Grow(dst, size)
 	out := dst[start : start+size]
 	packBody(out, v, width)
@@ -162,14 +164,14 @@ func PackWidth[T Int](dst []byte, v []T, width int) []byte {
 func packBody[T Int](out []byte, v []T, width int) {
 	done := 0
 	switch width {
-	case 2: // four integers per 64-bit word
+	case 2: // Pack four 2-byte integers into each 64-bit word.
 		done = len(v) / 4 * 2
 		for i := range done / 2 {
 			q := v[4*i : 4*i+4 : 4*i+4]
 			binary.LittleEndian.PutUint64(out[8*i:], uint64(uint16(q[0]))|uint64(uint16(q[1]))<<16|
 				uint64(uint16(q[2]))<<32|uint64(q[3])<<48)
 		}
-	case 3: // eight integers per three 64-bit words
+	case 3: // Pack eight 3-byte integers into three 64-bit words.
 		done = len(v) / 8 * 4
 		const low = 1<<24 - 1
 		for i := range done / 4 {
@@ -194,7 +196,7 @@ func packBody[T Int](out []byte, v []T, width int) {
 
 // Width returns the smallest width in bytes, 1 to 8, that holds every integer in v.
 func Width[T Int](v []T) int {
-	sign := 31 // right shift that leaves only the sign
+	sign := 31 // Shifting a value right by this many bits leaves only its sign (0 or -1).
 	if T(1)<<31 > 0 {
 		sign = 63
 	}

@@ -27,9 +27,9 @@ type DistilConfig struct {
 	// input shape and number of outputs. The student uses the teacher's loss, so that the outputs
 	// of both have the same meaning.
 	Student   *model.Spec
-	Optimiser model.Optimiser // its state is reset in each epoch
+	Optimiser model.Optimiser // the optimiser for training; its state is reset in each epoch
 	Clip      float64         // maximum L2 norm of a batch's gradient; 0 disables clipping
-	Progress  Progress        // may be nil
+	Progress  Progress        // receives progress reports; may be nil
 
 	regression bool // the label is numeric, so outputs are not logits
 }
@@ -81,9 +81,10 @@ func DistilRows(
 	return distilledFrom(ctx, teacher, cfg, x[:cfg.Rows*inputs], nil)
 }
 
-// DistilAnswers is like DistilRows but takes the teacher's precomputed outputs for x (logits or
-// standardised numbers) instead of the teacher itself. The like argument is a template that
-// supplies the student's name, schema, statistics and loss; its parameters are not read.
+// DistilAnswers trains a student on the feature rows x and the teacher's precomputed outputs for
+// them (logits or standardised numbers). Unlike DistilRows, it does not run the teacher. The model
+// passed in is only a template that supplies the student's name, schema, statistics and loss; its
+// parameters are not read.
 func DistilAnswers(
 	ctx context.Context, like *model.Model, cfg DistilConfig, x, answers []float32,
 ) (*model.Model, error) {
@@ -143,8 +144,8 @@ func distil(
 	return student, nil
 }
 
-// studentTemplate returns a copy of the teacher from which the student is built, and the student's
-// input shape. The caller replaces the copy's network and parameters.
+// studentTemplate returns a copy of the teacher to serve as the starting point for the student, and
+// the student's input shape. The caller replaces the copy's network and parameters.
 func studentTemplate(teacher *model.Model) (_ *model.Model, input []int, err error) {
 	m := *teacher
 	m.Quantised, m.Variant = nil, model.VariantStudent
@@ -221,7 +222,7 @@ func (cfg DistilConfig) trainStudent(
 	params := student.Initial(cfg.Seed)
 	for epoch := range cfg.Epochs {
 		cfg.reportStage("training the student: epoch %d of %d", epoch+1, cfg.Epochs)
-		// linear decay helps convergence
+		// Decrease the learning rate linearly over the epochs, which helps training to converge.
 		rate := cfg.Rate * float64(cfg.Epochs-epoch) / float64(cfg.Epochs)
 		if _, err := trainer.Train(ctx, params, x, y, model.TrainConfig{Epochs: 1, Rate: rate,
 			Seed: cfg.Seed + uint64(epoch), Optimiser: cfg.Optimiser, Clip: cfg.Clip}); err != nil {
@@ -253,7 +254,9 @@ func (cfg DistilConfig) student(
 	case "softmax", "soft-labels":
 		spec.Loss = "soft-labels"
 	default:
-		spec.Loss = "squared" // scores and regression outputs are not probabilities
+		// With any other loss, the outputs are raw scores or regression values rather than
+		// probabilities, so the student learns them with the squared error.
+		spec.Loss = "squared"
 	}
 	learning, err = spec.Compile()
 	return network, learning, err
@@ -271,7 +274,8 @@ func (cfg DistilConfig) architecture(
 	}
 	spec.Loss = teacher.Spec().Loss
 	if teacher.Outputs() == 1 && !cfg.regression {
-		spec.Loss = "logistic" // a single output is a logit
+		// A classifier with a single output produces a logit, which needs the logistic loss.
+		spec.Loss = "logistic"
 	}
 	return spec, nil
 }

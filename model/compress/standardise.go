@@ -9,10 +9,11 @@ import (
 	"choir.example/model"
 )
 
-// Raw inputs can differ by orders of magnitude, and so can their weights. With one int8 scale per
-// input row, an age next to an income would be rounded to 0. With one scale per output, the
-// income's small weight would be rounded to 0, and pruning would remove it first. This file avoids
-// these problems by standardising the inputs before compression.
+// This file standardises a model's raw inputs before the model is compressed. Raw inputs, such as
+// an age and an income, can differ by orders of magnitude, and so can their weights. All inputs of
+// a row share one int8 scale, so the age would be rounded to 0. All weights of an output also share
+// one scale, so the income's small weight would be rounded to 0. Pruning would remove that weight
+// first, too.
 
 // inputScale describes the distribution of an input by its mean and its spread (the size field).
 // The input's values differ from the mean by at most a few times the spread.
@@ -36,7 +37,8 @@ func withStandardisedInputs(m *model.Model) (*model.Network, []float32, error) {
 		info := infos[i]
 		own := slices.Clone(rest[:info.Parameters])
 		rest = rest[info.Parameters:]
-		// keep the names: default names change when layers are inserted
+		// Set the layer's name and inputs explicitly, because inserting layers would change the
+		// default names.
 		l.Name, l.From = info.Name, info.From
 		in := spreads[info.From[0]]
 		if l.Kind == "dense" && slices.ContainsFunc(in, inputScale.needsStandardising) {
@@ -77,7 +79,8 @@ func inputScales(m *model.Model) []inputScale {
 			squares, farthest = squares+d*d/biasCorrectionRows, max(farthest, d)
 		}
 		size := max(math.Sqrt(squares), farthest/4)
-		if size <= 1e-6*math.Abs(mean) { // the input is nearly constant
+		// The input is nearly constant: its spread is negligible compared with its mean.
+		if size <= 1e-6*math.Abs(mean) {
 			size = max(math.Abs(mean), 1)
 		}
 		out[k] = inputScale{float32(mean), float32(size)}

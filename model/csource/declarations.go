@@ -48,8 +48,8 @@ const labelDeclaration = `
 const char *$label(int label);
 `
 
-// declarations returns the C header. The stack argument is the stack space used by arrays, in
-// bytes.
+// declarations returns the text of the C header. The last argument is the number of bytes that the
+// generated code's local arrays use on the stack.
 func declarations(m *model.Model, fields []field, stack int) string {
 	var members strings.Builder
 	for _, f := range fields {

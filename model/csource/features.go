@@ -41,8 +41,8 @@ func (p *program) features(m *model.Model, fields []field) vector {
 	return x
 }
 
-// read returns a C call to the routine that reads the field's struct member. The more argument is C
-// text that is appended to the call's argument list.
+// read returns C code that calls the named routine to read this field from the input struct. The
+// second argument is extra C text to append to the call's argument list.
 func (f field) read(routine, more string) string {
 	required := 0
 	if f.Required {

@@ -14,9 +14,9 @@ import (
 // maxNameLen is the length in bytes to which names are truncated in identifiers and comments.
 const maxNameLen = 48
 
-// identifier returns a C identifier that consists of a prefix (the first argument) and the ASCII
-// words of the name, in lower case and joined by underscores. The prefix prevents clashes with
-// keywords and with macros from headers.
+// identifier converts a name to a C identifier. It joins the given prefix and the ASCII words of
+// the name with underscores, in lower case. The prefix prevents clashes with keywords and with
+// macros from headers.
 func identifier(first, name string) string {
 	words := strings.FieldsFunc(name[:min(len(name), maxNameLen)],
 		func(r rune) bool { return !isAlphanumeric(r) })

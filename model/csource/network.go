@@ -22,7 +22,9 @@ type layer struct {
 // layerKinds maps each kind of layer to a function that emits the layer's code and returns its
 // output. The caller emits the activation.
 var layerKinds = map[string]func(p *program, l layer) vector{
-	"activation": (*program).concat, // works on a copy, as other layers may read the input
+	// An activation layer first copies its input (a concat of one input). The activation is then
+	// applied to the copy, because other layers may read the original.
+	"activation": (*program).concat,
 	"add":        func(p *program, l layer) vector { return p.elementwise(l, "add") },
 	"channels":   (*program).selection,
 	"concat":     (*program).concat,
@@ -43,9 +45,9 @@ var layerKinds = map[string]func(p *program, l layer) vector{
 // channels returns the length of the last axis of input i.
 func (l layer) channels(i int) int { return l.shapes[i][len(l.shapes[i])-1] }
 
-// forEachPosition emits code that runs for each of several equal slices (positions) of the vectors
-// y and x. It calls the add callback once, with the slices at the current position, and wraps the
-// emitted code in a C loop if there is more than one position.
+// forEachPosition divides the vectors y and x into the given number of equal slices, and emits C
+// code that processes each pair of slices. The callback is called once, and emits the code for one
+// pair. If there are several pairs, that code is wrapped in a C loop.
 func (p *program) forEachPosition(positions int, y, x vector, add func(y, x vector)) {
 	if positions == 1 {
 		add(y, x)
@@ -138,7 +140,8 @@ func (p *program) elementwise(l layer, routine string) vector {
 	y := p.vector(l.outputs)
 	p.emit("$copy(%s, %s, %d);", y.name, l.in[0].name, y.len)
 	for _, x := range l.in[1:] {
-		p.forEachPosition(y.len/x.len, y, y, func(y, _ vector) { // repeat x if it is shorter than y
+		// If x is shorter than y, broadcast it: apply x to each consecutive slice of y.
+		p.forEachPosition(y.len/x.len, y, y, func(y, _ vector) {
 			p.emit("$%s(%s, %s, %d);", routine, y.name, x.name, y.len)
 		})
 	}

@@ -14,12 +14,15 @@ import (
 // parent.
 type flatTrees struct {
 	rightOffsets []int // distance to the right child; 0 for a leaf
-	inputs       []int // 2 × input index, plus 1 if missing values go right
-	// The meaning of a condition depends on the kind of tree node:
+	// For each split, inputs holds twice the index of the tested input, plus 1 if missing values go
+	// to the right child.
+	inputs []int
+	// conditions holds one number for each tree node. Its meaning depends on the kind of node:
 	//
-	//   - threshold split: the last bin that goes left
-	//   - set split: firstSet plus the set's offset in the sets field
-	//   - leaf: the leaf's row in the values field
+	//   - For a split on a threshold, it is the last bin that goes to the left child.
+	//   - For a split on a set of bins, it is firstSet plus the offset of that set in the sets
+	//     field.
+	//   - For a leaf, it is the leaf's row in the values field.
 	conditions []int
 	values     []float32
 	sets       []byte         // bit sets of the bins that go right

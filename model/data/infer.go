@@ -34,8 +34,8 @@ func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOption
 }
 
 // ToShare returns a version of a table's schema that is suitable for sharing. It keeps a category
-// or id only if a user configured it (it is in the set argument), or if it is frequent and does not
-// look personal. See [infer.ToShare].
+// or id in two cases: if it is in the schema that a user configured (the second argument), or if it
+// is frequent and does not look personal. See [infer.ToShare].
 func ToShare(table, set *Schema, rows func(each func(Row)) error) (*Schema, error) {
 	return infer.ToShare(table, set, rows)
 }

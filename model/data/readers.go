@@ -59,14 +59,16 @@ const (
 var (
 	ErrUnknownColumn = validate.ErrUnknownColumn // a column is not in the schema or its Ignore list
 	ErrMissingColumn = validate.ErrMissingColumn // the file lacks a column of the schema
-	// a boolean label has non-standard values, such as 1 and 2
-	ErrLabelWords   = validate.ErrLabelWords
-	ErrMissingWord  = validate.ErrMissingWord  // a word may denote a missing value
+	// ErrLabelWords means that a boolean label has non-standard values, such as 1 and 2.
+	ErrLabelWords = validate.ErrLabelWords
+	// ErrMissingWord means that a value looks like an undeclared marker for missing data.
+	ErrMissingWord  = validate.ErrMissingWord
 	ErrDecimalComma = validate.ErrDecimalComma // a number such as 1,5 needs a format option
 	ErrThousands    = validate.ErrThousands    // ambiguous decimal or thousands separator
 	ErrEncoding     = validate.ErrEncoding     // not UTF-8, and no encoding was detected
 	ErrOtherFile    = validate.ErrOtherFile    // the file is not text, or has no rows
-	ErrStrict       = growth.ErrStrict         // the row would be accepted with Schema.Grow
+	// ErrStrict means that a row is rejected only because the schema does not have Grow set.
+	ErrStrict = growth.ErrStrict
 )
 
 // Options holds a data file's format options as they appear in configuration files and flags.
@@ -89,7 +91,7 @@ const (
 	FormatText = Format(readers.FormatText)
 )
 
-// Read calls the each callback for every row of a file in this format. If f is empty, the format is
+// Read reads a file in format f and passes every row to the callback. If f is empty, the format is
 // detected.
 func (f Format) Read(
 	r io.Reader, name string, s *Schema, how CSV, each func(line int, row Row) error,
@@ -110,16 +112,16 @@ func (f Format) Plain(
 	return readers.Format(f).Plain(r, name, s, how, w)
 }
 
-// Column is like ColumnOf with the default format options.
+// Column passes the line number and the text of one column to the callback, for every row of a
+// file. It is like ColumnOf, but uses the default format options.
 func (f Format) Column(
 	r io.Reader, name string, s *Schema, column string, each func(line int, text string) error,
 ) error {
 	return f.ColumnOf(r, name, s, CSV{}, column, each)
 }
 
-// ColumnOf calls the each callback for every row of a file, passing the line number and the text of
-// one column. The column may be in the schema or in its Ignore list. Other columns are not
-// validated.
+// ColumnOf passes the line number and the text of one column to the callback, for every row of a
+// file. The column may be in the schema or in its Ignore list. Other columns are not validated.
 func (f Format) ColumnOf(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
@@ -127,21 +129,21 @@ func (f Format) ColumnOf(
 	return readers.Format(f).ColumnOf(r, name, s, how, column, each)
 }
 
-// ReadCSV calls the each callback for every row of a CSV file, using the default format options.
+// ReadCSV reads a CSV file with the default format options, and passes every row to the callback.
 func ReadCSV(r io.Reader, name string, s *Schema, each func(line int, row Row) error) error {
 	return readers.ReadCSV(r, name, s, each)
 }
 
 // ReadJSONL reads a file with one JSON object per line, and passes every row and its line number to
-// the each callback. See [readers.ReadJSONL].
+// the callback. See [readers.ReadJSONL].
 func ReadJSONL(
 	r io.Reader, name string, s *Schema, skipBad int, each func(line int, row Row) error,
 ) (Skipped, error) {
 	return readers.ReadJSONL(r, name, s, skipBad, each)
 }
 
-// ReadText reads a file of labelled texts and calls the each callback for every line. A line holds
-// a label, a tab and the text. See [readers.ReadText].
+// ReadText reads a file of labelled texts and passes every line to the callback as a row. A line
+// holds a label, a tab and the text. See [readers.ReadText].
 func ReadText(
 	r io.Reader, name string, s *Schema, skipBad int, each func(line int, row Row) error,
 ) (Skipped, error) {
@@ -149,8 +151,8 @@ func ReadText(
 }
 
 // ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist).
-// Either file may be gzip-compressed. It calls the each callback for every image, numbered from 1.
-// See [readers.ReadIDX].
+// Either file may be gzip-compressed. Every image is passed to the callback with its number,
+// starting at 1. See [readers.ReadIDX].
 func ReadIDX(
 	images, labels io.Reader, s *Schema, positive int, each func(n int, row Row) error,
 ) error {

@@ -21,8 +21,9 @@ type (
 	Values = schemas.Values
 	// RowBuffer is reusable memory for rows. The zero value is ready to use.
 	RowBuffer = schemas.RowBuffer
-	// Unseen is a callback for a value that a column does not accept, such as a new category. It
-	// also receives a description of what was used instead.
+	// Unseen is a callback that reports a value that a column does not accept, such as a new
+	// category. It receives the column, the row, the reason, and a description of the substitute
+	// that was used.
 	Unseen = schemas.Unseen
 	// Statistics holds sums over the rows of all nodes, and uses them to standardise features.
 	Statistics = schemas.Statistics
@@ -36,8 +37,9 @@ type (
 	// Bounded holds statistics with bounded sensitivity for differential privacy. One row or user
 	// can change them only by a limited amount, which noise can hide.
 	Bounded = schemas.Bounded
-	// BoundedPart describes a subset of the Bounded sums. It includes the maximum L2 norm of the
-	// contribution that one privacy unit (a row or a user) makes to them.
+	// BoundedPart describes one group of the sums in [Bounded], the statistics for differential
+	// privacy. It includes the maximum L2 norm of the contribution that one row or user makes to
+	// that group.
 	BoundedPart = schemas.BoundedPart
 	// Holdings records which items each row owner already has, and when they were acquired.
 	Holdings = schemas.Holdings
@@ -117,24 +119,24 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	return schemas.DecodeStatistics(s, b)
 }
 
-// CollectBounded computes Bounded sums in which each privacy unit (a user or a row) contributes the
-// mean of its rows. The users argument lists the row indices of each user; if it is nil, each row
-// is its own unit.
+// CollectBounded computes column statistics with bounded sensitivity, for differential privacy.
+// Each user contributes the mean of that user's rows. users[i] lists the row indices of user i. If
+// users is nil, each row contributes separately.
 func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return schemas.CollectBounded(s, rows, users)
 }
 
-// NoisedStatistics builds statistics from Bounded sums to which noise has been added. The units
-// argument is the number of rows or users in the sums. Noise can produce impossible sums, such as
-// negative counts, and these are replaced by nearby valid values. The result is bit-identical on
-// every processor.
+// NoisedStatistics builds statistics from the sums of CollectBounded after noise has been added to
+// them. The last argument is the number of rows or users that contributed to the sums. Noise can
+// produce impossible sums, such as negative counts, and these are replaced by nearby valid values.
+// The result is bit-identical on every processor.
 func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
 	return schemas.NoisedStatistics(s, noised, units)
 }
 
-// NewHoldings records which items each row owner has, according to the given rows, which must be in
-// file order. It returns nil unless the schema has both a time column and a history column that is
-// built from earlier labels.
+// NewHoldings records which items each row owner, such as a customer, has acquired in the given
+// rows. The rows must be in file order. The schema must have a time column, and a history column
+// that is built from the labels of earlier rows. Otherwise NewHoldings returns nil.
 func NewHoldings(s *Schema, rows []Row) *Holdings { return schemas.NewHoldings(s, rows) }
 
 // NewTerms returns a converter for rows from one schema to another.

@@ -49,8 +49,9 @@ func (r *Result) JobSummary() string {
 		format.Count(r.Runs, "run"), format.Count(r.Trials, "trial"), format.Count(r.Rounds, "round"))
 }
 
-// Failures returns one line for each of the first few periods after which the job's run failed,
-// with the reason.
+// Failures describes the job's failed training runs, one per line. Each line gives the period that
+// preceded the run, and the reason. Only the first few failures are listed, followed by a count of
+// the rest.
 func (r *Result) Failures() (lines []string) {
 	const maxShown = 3
 	for _, p := range r.Periods {

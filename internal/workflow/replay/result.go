@@ -14,10 +14,11 @@ type Result struct {
 	Seed         uint64 `json:"seed"`
 	Metric       string `json:"metric"` // key of the main metric, such as log_loss
 
-	FirstRows int      `json:"first_rows"` // number of rows before the first scored period
-	FirstRun  Activity `json:"first_run"`  // the run that trained on those rows
-	Scores             // scores over all periods
-	// Totals over the first run and all periods.
+	FirstRows int `json:"first_rows"` // number of rows before the first scored period
+	// the first training run, which uses the rows before the first scored period
+	FirstRun Activity `json:"first_run"`
+	Scores            // scores over all periods
+	// The following counts are totals for the whole replay, including the first training run.
 	Releases   int `json:"releases"`
 	Runs       int `json:"runs"`
 	Trials     int `json:"trials"`
@@ -61,7 +62,8 @@ func (s *Scores) ServedValues() (values []float64) {
 	return values
 }
 
-// add scores the predictions for some rows.
+// add scores the predictions of the served model, the first model and the baseline for some rows,
+// and appends the scores to s.
 func (s *Scores) add(by *scorer, queries []query, labels []string, served, first []prediction) {
 	for i, label := range labels {
 		if by.excludes(queries[i], label) {

@@ -17,7 +17,7 @@ import (
 type prediction struct {
 	values  []float64
 	classes []string
-	items   []string // best first
+	items   []string // recommended items, best first
 }
 
 // topK is the number of items in a recommender's prediction.
@@ -33,12 +33,15 @@ func isScoredOutput(output string) bool {
 type rowScore struct {
 	predicted float64 // probability of true, or the predicted number
 	label     float64 // 1 for true, 0 for false, or the number
-	logLoss   float64 // only for a boolean or category label
-	rank      int     // rank of the true item; for a class, 1 if correct, else the constant missed
+	logLoss   float64 // log loss of the prediction; meaningful only for a boolean or category label
+	// rank is the position of the true item among the recommended items, starting at 1. For a
+	// category label, it is 1 if the predicted class is correct. In all other cases it has the
+	// value of the constant named missed.
+	rank int
 }
 
-// missed is the rank given to a true class that was not predicted, or to a true item that was not
-// recommended.
+// missed is the rank that marks a wrong prediction: the predicted class was wrong, or the true item
+// was not among the recommended items.
 const missed = topK + 1
 
 // columns holds the fields of rowScores as parallel slices, as package eval expects.
@@ -116,7 +119,8 @@ func labelValue(label string) float64 {
 	if label == "TRUE" {
 		return 1
 	}
-	x, _ := strconv.ParseFloat(label, 64) // 0 for FALSE
+	// The label FALSE fails to parse, which gives the correct value, 0.
+	x, _ := strconv.ParseFloat(label, 64)
 	return x
 }
 
@@ -161,11 +165,13 @@ func (s *scorer) excludes(q query, item string) bool {
 	return s.kind == schemas.ID && !s.repeats && q.hasBought(item)
 }
 
-// minProbability bounds the log loss of a single row, such as a row with a previously unseen class.
+// minProbability is the lowest probability used to compute the log loss. Without this limit, a
+// single row with a previously unseen class would have an infinite loss.
 const minProbability = 1e-6
 
 func (s *scorer) score(label string, a prediction) rowScore {
-	row, p := rowScore{rank: missed}, 0. // p is the probability of the label
+	// p is the probability that the model assigned to the true label.
+	row, p := rowScore{rank: missed}, 0.
 	switch s.kind {
 	case schemas.ID:
 		if at := slices.Index(a.items, label); at >= 0 {

@@ -8,8 +8,10 @@ type table struct {
 	columns []string        // schema columns that appear in files (not derived columns)
 	label   int             // index of the label in columns
 
-	history *schemas.Column // a recommender's history column; otherwise nil
-	owner   int             // index of the customer in columns, if history is set
+	// the column that lists a customer's earlier items; nil unless the model is a recommender
+	history *schemas.Column
+	// index of the customer id in the columns field; used only for recommenders
+	owner int
 }
 
 // Row holds one string for each column of a table, in canonical form. A missing value is "".

@@ -10,8 +10,9 @@ import (
 	"choir.example/simulate"
 )
 
-// Setup is an experiment configured with one combination of the swept values. The sweep runs one
-// cell for each of its seeds; an experiment without seeds uses seed 0.
+// Setup is an experiment with one combination of the setting values that a sweep compares. The
+// sweep runs the experiment once for each of the experiment's seeds, or with seed 0 if it lists
+// none.
 type Setup struct {
 	Experiment simulate.Experiment
 	Label      string // the values that differ between setups, such as epochs=2; may be empty
@@ -19,7 +20,7 @@ type Setup struct {
 
 // cell is one run of a sweep.
 type cell struct {
-	experiment simulate.Experiment // has exactly one seed
+	experiment simulate.Experiment // the experiment to run, with exactly one seed
 	setup      int                 // index in Config.Setups
 	digest     [sha256.Size]byte   // digest of the experiment and the fidelity
 	dir        string              // name of the cell's subdirectory in the sweep directory

@@ -24,8 +24,11 @@ import (
 // returns an error if any have changed. It also handles input files that have moved: if a cell has
 // no directory yet, it reuses an earlier run that differs only in the paths of its inputs.
 func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
-	entries, _ := os.ReadDir(s.cfg.Dir) // if this fails, each cell reports the error later
-	found := map[string][]string{}      // directory names, keyed by the name without its digest
+	// An error is ignored here, because each run of the sweep reports it later.
+	entries, _ := os.ReadDir(s.cfg.Dir)
+	// found lists the names of the existing run directories, grouped by the part of the name that
+	// precedes the digest suffix.
+	found := map[string][]string{}
 	for _, e := range entries {
 		found[withoutDigest(e.Name())] = append(found[withoutDigest(e.Name())], e.Name())
 	}
@@ -38,8 +41,9 @@ func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 			continue
 		}
 		if _, known := bySetup[c.setup]; !known {
-			// Ignore an error: the cell then has no input digests, and running it reports the same
-			// error.
+			// An error in computing the input files' digests is ignored here. The comparison with
+			// earlier runs is then skipped, and the same error is reported when the experiment
+			// runs.
 			bySetup[c.setup], _ = simulate.Inputs(c.experiment,
 				simulate.RunConfig{Seed: c.seed(), Loader: s.cfg.Loader})
 		}
@@ -79,8 +83,9 @@ func (s *sweeper) runDir(name string) *runDir {
 // withoutDigest removes the digest suffix from the name of a cell's directory.
 func withoutDigest(name string) string { return name[:strings.LastIndexByte(name, '_')+1] }
 
-// adoptRelocated points cell c at the directory of an earlier run that differs only in the paths of
-// its inputs. It picks the first such directory in the names argument that no other cell uses.
+// adoptRelocated lets cell c reuse an earlier run after its input files have moved. It searches the
+// named directories for a run that differs from c only in the paths of its inputs. The first match
+// that no other cell uses becomes the directory of c.
 func (s *sweeper) adoptRelocated(c *cell, names []string, cells []cell) {
 	for _, name := range names {
 		if maps.Equal(s.runDir(name).relocatedInputs(&c.experiment, s.cfg.Fidelity), c.inputs) &&
@@ -158,7 +163,8 @@ func (cfg *RunConfig) explainChange(err error) error {
 		fmt.Sprintf("choose another --out, or move %s elsewhere to run the experiment again", cfg.Dir))
 }
 
-// warnIfUnverified warns if a run reads files, and did not record all their digests.
+// warnIfUnverified warns if a run did not record the digests of all its input files, because
+// changes to such files cannot be detected.
 func (cfg *RunConfig) warnIfUnverified(r *simulate.Result) {
 	x := &cfg.Experiment
 	if r.Inputs == nil && len(filedigest.Paths(x, nil)) > 0 {

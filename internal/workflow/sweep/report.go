@@ -111,7 +111,8 @@ func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 		return path
 	}
 	f.Page, f.Table = write(pageFile, page.Bytes()), write("results.csv", table.Bytes())
-	taken := map[string]bool{} // different labels may map to the same file name
+	// taken records the file names already in use, because two charts may ask for the same name.
+	taken := map[string]bool{}
 	for _, figure := range slices.Concat(r.Figures(), r.Grids(), r.Partitions()) {
 		name := figure.File
 		for n := 2; taken[name]; n++ {
@@ -123,8 +124,8 @@ func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 	return f, err
 }
 
-// WriteTempPage writes the HTML page of a run that has no directory to a temporary file, and stores
-// the file's path in run.Result.Report.
+// WriteTempPage writes a run's HTML report to a temporary file, and stores the file's path in
+// run.Result.Report. It is used for runs that have no output directory.
 func WriteTempPage(run report.Run) error {
 	f, err := os.CreateTemp("", "choir-simulate-*.html")
 	if err != nil {

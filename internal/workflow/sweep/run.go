@@ -15,10 +15,10 @@ import (
 
 // RunConfig describes one run: an experiment with one seed, with or without a directory.
 type RunConfig struct {
-	Experiment simulate.Experiment // the run uses its first seed
+	Experiment simulate.Experiment // the experiment to run; only its first seed is used
 	Fidelity   simulate.Fidelity
 	Workers    int             // 0 means one per core
-	Loader     *dataset.Loader // required
+	Loader     *dataset.Loader // loads the data sets; must not be nil
 	Version    string          // version of choir, recorded in the result
 	Dir        string          // output directory; empty to keep no files
 	Resume     bool            // continue an existing run in Dir
@@ -28,11 +28,12 @@ type RunConfig struct {
 
 	// The callbacks may be nil.
 	Note  func(text string) // receives one-line notes and warnings for the user
-	Stage func(name string) // called for each stage before the first round
+	Stage func(name string) // called at the start of each setup stage, such as reading data
 	// Opened receives the experiment as stored in Dir, and the rounds restored from an earlier run.
 	// The stored experiment may use the defaults of an older version of choir.
 	Opened func(x simulate.Experiment, restored []simulate.Point)
-	// first is the round at which the run started or resumed
+	// Progress receives the results of each round. Its first parameter is the number of the round
+	// at which the run started or resumed.
 	Progress func(first int, p simulate.Point)
 
 	inputs map[string]string // digests of the current inputs; nil if they are not known yet
@@ -41,7 +42,9 @@ type RunConfig struct {
 // RunResult is the outcome of one run.
 type RunResult struct {
 	report.Run
-	Skipped bool // the run was already finished; Points and Picture are empty
+	// Skipped is true if the run had already finished earlier and was not repeated. The Points and
+	// Picture fields are then empty.
+	Skipped bool
 }
 
 // RunOne runs or resumes an experiment. If training diverges, it returns both a result and an
@@ -104,7 +107,9 @@ func (cfg *RunConfig) train(
 		}
 	}
 	r, err := simulate.Run(ctx, cfg.Experiment, sim)
-	if r == nil && cfg.Dir != "" { // the run was rejected before it trained a round
+	// Without a result, the experiment was rejected before its first round, so clean up its
+	// directory.
+	if r == nil && cfg.Dir != "" {
 		err = errors.Join(cfg.explainChange(err), d.abandon())
 	}
 	if errors.Is(err, federation.ErrFederation) && cfg.Dir != "" {

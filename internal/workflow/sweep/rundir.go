@@ -46,7 +46,8 @@ func openRunDir(
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	// The experiment file as an older version of choir would have written it.
+	// Also encode the experiment as an older version of choir would have, so that runs started by
+	// that version can be recognised and resumed.
 	earlier, _ := experimentText(withoutPersonal(*x), fidelity)
 	d = &runDir{path: path, system: fidelity == simulate.System, lastSnapshot: time.Now(),
 		unlock: func() {}}
@@ -59,9 +60,13 @@ func openRunDir(
 	case !resume:
 		return nil, nil, nil, d.errHasRun()
 	case bytes.Equal(have, want):
-	case bytes.Equal(have, earlier): // written by a version that had only plain clipping
+	// An older version of choir started this run. That version supported only plain clipping for
+	// differential privacy, so continue with plain clipping.
+	case bytes.Equal(have, earlier):
 		*x = *withClipping(*x, mechanism.PlainClipping)
-	case d.relocatedInputs(x, fidelity) != nil: // only paths differ; the run checks the contents later
+	// The stored experiment differs only in the paths of its input files, so it can be resumed. The
+	// contents of the files are checked later.
+	case d.relocatedInputs(x, fidelity) != nil:
 	default:
 		return nil, nil, nil, usererr.WithHint(fmt.Errorf("%s contains a run of a different experiment",
 			path),
@@ -113,7 +118,8 @@ func Unfinished(path string) bool {
 // RunID returns an id that distinguishes the run in dir from all other runs, including earlier runs
 // in the same directory. It returns "" if there is no run.
 func RunID(dir string) string {
-	path, _ := filepath.Abs(filepath.Join(dir, experimentFile)) // if this fails, so does Stat
+	// An error from Abs is ignored, because os.Stat below then fails too.
+	path, _ := filepath.Abs(filepath.Join(dir, experimentFile))
 	info, err := os.Stat(path)
 	if dir == "" || err != nil {
 		return ""
@@ -138,8 +144,9 @@ func fidelityLine(fidelity simulate.Fidelity) []byte {
 	return fmt.Appendf(nil, "# run with --fidelity %s\n", fidelity)
 }
 
-// withoutPersonal returns x with the setting personalise: true removed; the setting does not affect
-// any round. This lets choir resume runs that were stored before the setting became the default.
+// withoutPersonal returns a copy of x without the setting "personalise: true". Runs that were
+// stored before this setting became the default lack it, and can be matched against the copy.
+// Resuming them is safe, because the setting does not affect any round.
 func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	if x.Personalise != nil && *x.Personalise {
 		x.Personalise = nil
@@ -172,7 +179,8 @@ func (d *runDir) create(experiment []byte) error {
 	if err != nil {
 		return err
 	}
-	// another process created the run first
+	// If the experiment file exists by now, another process has created a run in this directory
+	// first.
 	if _, statErr := os.Stat(d.file(experimentFile)); statErr == nil {
 		err = d.errHasRun()
 	} else {
@@ -205,7 +213,8 @@ func (d *runDir) handleLock(unlock func(), err error) error {
 	}
 	d.unlock = unlock
 	for _, pattern := range []string{".new-*", "." + snapshotFile + "-*"} {
-		left, _ := filepath.Glob(d.file(pattern)) // the patterns are valid
+		// Glob fails only for a malformed pattern, so its error is ignored.
+		left, _ := filepath.Glob(d.file(pattern))
 		for _, name := range left {
 			if err := os.Remove(name); err != nil {
 				unlock()
@@ -279,7 +288,8 @@ func (d *runDir) cleanUp() error {
 	return d.remove(snapshotFile, lockFile)
 }
 
-// resumeCleanUp completes the clean-up of a run that was killed during cleanUp.
+// resumeCleanUp removes the leftover files of a finished run whose process was killed while it was
+// deleting them.
 func (d *runDir) resumeCleanUp() error {
 	if _, err := os.Stat(d.file(lockFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -324,7 +334,7 @@ func readResult(path string) (*simulate.Result, error) {
 	return r, nil
 }
 
-// readPoints reads the rounds of a run.
+// readPoints reads a run's per-round results from a JSON Lines file.
 func readPoints(path string) ([]simulate.Point, error) {
 	f, err := os.Open(path)
 	if err != nil {

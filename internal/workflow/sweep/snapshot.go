@@ -61,7 +61,8 @@ func (d *runDir) restartHint() string {
 		d.file(snapshotFile), d.file(roundsFile))
 }
 
-// restore reads the snapshot and the rounds before it.
+// restore returns the run's snapshot, and loads the results of all rounds up to that snapshot into
+// d.points.
 func (d *runDir) restore() (*simulate.Snapshot, error) {
 	s, err := d.readSnapshot()
 	if s == nil {
@@ -84,7 +85,9 @@ func (d *runDir) saveSnapshotIfDue(s *simulate.Snapshot) error {
 	if now.Sub(d.lastSnapshot) < max(minSnapshotInterval, snapshotCostFactor*d.snapshotCost) {
 		return nil
 	}
-	if err := d.writeRounds(); err != nil { // write these first: restoring a snapshot needs its rounds
+	// Write the per-round results before the snapshot. A snapshot can be restored only if the
+	// results of all rounds up to it are on disk.
+	if err := d.writeRounds(); err != nil {
 		return err
 	}
 	if err := d.writeSnapshot(s); err != nil {
@@ -102,7 +105,8 @@ func (d *runDir) writeSnapshot(s *simulate.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // no effect after a successful rename
+	// Delete the temporary file on failure. After a successful rename, this has no effect.
+	defer os.Remove(f.Name())
 	w := bufio.NewWriterSize(f, 1<<20)
 	_, err = s.WriteTo(w)
 	if err == nil {

@@ -32,17 +32,19 @@ type Config struct {
 	Fidelity simulate.Fidelity
 	Parallel int             // number of concurrent cells; 0 means one per core
 	Version  string          // version of choir, recorded in the results
-	Loader   *dataset.Loader // required
+	Loader   *dataset.Loader // loads the data sets; must not be nil
 
 	// The callbacks may be nil. They are called in this order, and never concurrently.
-	Planned  func(cells, total int) // numbers of cells in the shard and in the whole sweep
+	// receives the numbers of runs on this machine and in the whole sweep
+	Planned  func(cells, total int)
 	Checked  func(rejected []Failure)
 	Progress func(Progress)
 }
 
 // Progress is the state of a running sweep.
 type Progress struct {
-	Cells, FinishedCells   int // failed cells count as finished
+	// numbers of all runs and of finished runs; a failed run counts as finished
+	Cells, FinishedCells   int
 	Rounds, FinishedRounds int
 	// SkippedRounds counts the finished rounds that did not need to run, because an earlier sweep
 	// ran them or a run reached its target early.
@@ -51,12 +53,13 @@ type Progress struct {
 
 // Result is the outcome of a sweep's shard.
 type Result struct {
-	Cells, Total int          // numbers of cells in the shard and in the whole sweep
+	Cells, Total int          // numbers of runs on this machine and in the whole sweep
 	Runs         []report.Run // finished runs, including those that diverged
 	Rejected     []Failure    // cells with invalid settings, which did not start
 	Failed       []Failure    // cells that failed or diverged
-	Skipped      int          // cells that were already finished
-	OtherVersion int          // skipped cells that another version of choir ran
+	Skipped      int          // number of runs that were skipped because they had already finished
+	// number of runs that were skipped because another version of choir had finished them
+	OtherVersion int
 	Report       *report.Report
 	Page         string // path of the HTML report; empty if there are no runs
 }
@@ -76,7 +79,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if hasRun(cfg.Dir) { // the sweep's report would overwrite that run's report
+	// Reject a directory that holds a single run, because the sweep's report would overwrite that
+	// run's report.
+	if hasRun(cfg.Dir) {
 		return nil, usererr.WithHint(fmt.Errorf("%s already contains a run", cfg.Dir),
 			"choose a directory that is empty or does not exist")
 	}
@@ -115,11 +120,13 @@ type sweeper struct {
 	progress Progress
 }
 
-// check rejects cells with invalid settings, so that they are reported before the sweep starts. It
-// also counts the rounds of the valid cells. Once one seed of a setup has passed, the setup's
-// remaining seeds are not checked. Cells that were started before are not checked either.
+// check validates the settings of each cell (one run of the sweep), so that errors are reported
+// before the sweep starts. It returns the valid cells and adds their rounds to the expected total.
+//
+// Two kinds of cell are accepted without a check: a cell that was started earlier, and a cell that
+// differs only in its seed from one that has passed.
 func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
-	validSetup := -1 // index of the last setup that passed the check
+	validSetup := -1 // index in Config.Setups of the last experiment that passed the check
 	for _, c := range cells {
 		if c.setup == validSetup || ctx.Err() != nil || hasRun(filepath.Join(s.cfg.Dir, c.dir)) {
 			valid = append(valid, c)
@@ -136,7 +143,8 @@ func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
 	}
 	for i := range valid {
 		x := &valid[i].experiment
-		// Ignore an error: x is then unchanged, and running the cell reports the same error.
+		// An error in resolving the experiment's settings is ignored here. It leaves x unchanged,
+		// and is reported when the experiment runs.
 		*x, _ = simulate.Resolve(*x, simulate.RunConfig{Seed: x.Seeds[0], Loader: s.cfg.Loader})
 		s.progress.Rounds += Rounds(x)
 	}
@@ -161,7 +169,7 @@ func (s *sweeper) runCells(ctx context.Context, cells []cell) {
 			return nil
 		})
 	}
-	_ = g.Wait() // a failed cell does not stop the others
+	_ = g.Wait() // The goroutines return no errors, so a failed run does not stop the sweep.
 }
 
 // runCell runs or resumes a cell.

@@ -34,9 +34,9 @@ func (f *fleet) trainVal() (all []*record) {
 	return all
 }
 
-// recentMeans returns a predictor for a node's test rows that predicts the recent mean of each
-// row's series. For a series without earlier rows, it uses the fallback predictor (the other
-// argument).
+// recentMeans returns the baseline predictor for a node's time series. For each test row, it
+// predicts the mean of the most recent values in that row's series. If the series has no earlier
+// values, the given fallback predictor is used instead.
 func (s scorer) recentMeans(
 	n *node, histories [][]float64, window int, other rowPredictor,
 ) rowPredictor {
@@ -51,8 +51,8 @@ func (s scorer) recentMeans(
 	}
 }
 
-// encodeLabel returns the model outputs that encode a value of a numeric label. The like argument
-// is any valid row, used as a template.
+// encodeLabel returns the outputs that a model would produce to predict the given value of a
+// numeric label. The row passed in serves only as a template, and can be any valid row.
 func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 	row, y := slices.Clone(like), make([]float32, 1)
 	row[s.data.Schema.LabelPlace()] = value

@@ -13,7 +13,7 @@ import (
 // candidate is a kind of model to train and compare.
 type candidate struct {
 	name string
-	job  job.Description // default job settings, plus those that select this model
+	job  job.Description // the default job settings, plus the settings that select this kind of model
 	yaml string          // the non-default settings, as lines of a job file
 }
 

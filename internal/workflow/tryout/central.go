@@ -78,7 +78,8 @@ func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralMo
 			return task.EvaluateByBatch(m.task, p, a.Network.Outputs(), d.Statistics,
 				d.ValidationRows, d.ValidationHas...), nil
 		}}
-	if d.Train.X == nil { // features are computed batch by batch
+	// If the features were not precomputed, compute them from the rows for each batch.
+	if d.Train.X == nil {
 		from.Source = datasets.NewSource(d.Statistics, d.TrainRows)
 	}
 	cfg := standalone.ForJob(a, t.job.Rounds, stop)

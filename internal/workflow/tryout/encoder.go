@@ -21,8 +21,9 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	for _, part := range [][]schemas.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {
 		rows = append(rows, part...)
 	}
-	// The hashed schema accepts exactly the same rows as the original, so loading them again with
-	// the same seed gives the same nodes and splits.
+	// Load the data again with a schema that uses hashed n-grams instead of text encoders. Both
+	// schemas accept exactly the same rows and the seed is the same, so the nodes and splits are
+	// identical.
 	c.Schema, c.Skipped = vectors.HashedSchema(c.Schema, rows, true), nil
 	if hashed, err = loadFleet(c); err != nil {
 		return nil, err

@@ -12,10 +12,13 @@ import (
 )
 
 const (
-	defaultNodes   = 10  // number of nodes if no column assigns rows to nodes
-	maxNodes       = 100 // if that column has more values, several values share a node
-	minRows        = 30  // minimum number of rows needed to compare models
-	minRowsPerNode = 80  // preferred minimum, when rows are assigned to nodes at random
+	defaultNodes = 10 // number of nodes if no column assigns rows to nodes
+	// maximum number of nodes; beyond it, several values of Config.NodesBy share a node
+	maxNodes = 100
+	minRows  = 30 // minimum number of rows needed to compare models
+	// When rows are assigned to nodes at random, fewer nodes (but at least two) are used if a node
+	// would otherwise average fewer than minRowsPerNode rows.
+	minRowsPerNode = 80
 )
 
 // fleet is a data set in which every row is assigned to a node.
@@ -32,7 +35,8 @@ type fleet struct {
 type node struct {
 	name                    string
 	train, validation, test []int
-	trainVal, testRecords   []*record // the rows themselves: training plus validation, and test
+	// trainVal holds the node's training and validation rows, and testRecords holds its test rows.
+	trainVal, testRecords []*record
 }
 
 // shard holds all rows of one node.
@@ -171,7 +175,7 @@ func (n *node) subset(d *dataset.Dataset) *dataset.Dataset {
 		ValidationHas:  pick(d.ValidationHas, n.validation)}
 }
 
-// pick returns the elements of all at the given indices, or nil if all is nil.
+// pick returns the elements of a slice at the given indices. It returns nil for a nil slice.
 func pick[T any](all []T, places []int) (some []T) {
 	if all == nil {
 		return nil
@@ -183,7 +187,7 @@ func pick[T any](all []T, places []int) (some []T) {
 }
 
 func pickExamples(set datasets.Set, places []int) datasets.Set {
-	if set.X == nil { // features are computed batch by batch
+	if set.X == nil { // If the features were not precomputed, there are only labels to select.
 		set.Y = pick(set.Y, places)
 		return set
 	}

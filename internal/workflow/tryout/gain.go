@@ -48,9 +48,10 @@ const (
 	maxPeriods = 12
 )
 
-// gain returns the improvement of one model's scores (with) over another's (without) on the test
-// rows of the given nodes. The 95 % confidence interval accounts for correlated rows. gain returns
-// nil if the metric cannot be computed on these rows.
+// gain returns the improvement of one model over another on the test rows of the given nodes. It
+// takes the scores of the model being assessed, followed by the scores of the reference model. The
+// 95 % confidence interval accounts for correlated rows. gain returns nil if the metric cannot be
+// computed on these rows.
 func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	own := metricsOf(s.task, with...)
 	g := &Gain{Value: own.advantage(metricsOf(s.task, without...))}
@@ -88,7 +89,8 @@ func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	}
 	all := [][]int32{denseIDs(len(rows), func(i int) int { return rows[i].series })}
 	if owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
-		// NaN is not equal to itself, so each row without an owner forms its own group.
+		// Group the rows by owner, such as a customer. A missing owner is stored as NaN, which
+		// never equals itself, so each row without an owner forms its own group.
 		all = append(all, denseIDs(len(rows), func(i int) float64 { return rows[i].row[owner] }))
 	}
 	times := slices.Compact(timesOf(rows))

@@ -24,7 +24,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 	var charts []plot.Chart
 	for _, m := range r.Models {
 		if len(m.federatedCurve) == 0 {
-			continue // the model trains in a single round, so it has no curve
+			continue // A model that trains in a single round has no learning curve to plot.
 		}
 		c := plot.Chart{Title: m.Name + ": " + r.metricTitle() + " on the validation rows",
 			XLabel: "round", Marks: []plot.Mark{{X: float64(m.ReleasedRound), Text: "released"}},
@@ -73,7 +73,8 @@ func (r *Result) columnsChart() plot.Intervals {
 	const maxShown = 10
 	c := plot.Intervals{Title: "change in " + r.metricTitle() + " when shuffled", Bars: true}
 	for _, column := range r.Importance[:min(len(r.Importance), maxShown)] {
-		if column.Loss < r.Importance[0].Loss/100 { // the bar would be too short to see
+		// The bar of a column with under 1% of the top importance would be too short to see.
+		if column.Loss < r.Importance[0].Loss/100 {
 			break
 		}
 		c.Rows = append(c.Rows, plot.Interval{Name: column.Column, Value: column.Loss,

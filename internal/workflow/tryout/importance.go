@@ -56,8 +56,8 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	return all
 }
 
-// rotated returns copies of the rows in which the values at indices [from, to) come from the next
-// row. This shuffles one column.
+// rotated shuffles one column, which occupies the indices [from, to) of each row. It returns copies
+// of the rows in which each row has the next row's values in that column.
 func rotated(rows []schemas.Row, from, to int) []schemas.Row {
 	out := make([]schemas.Row, len(rows))
 	for i, row := range rows {
@@ -74,13 +74,13 @@ type Leak struct {
 }
 
 const (
-	// A model is suspicious if it closes this fraction of the gap between a constant prediction and
-	// a perfect one. That corresponds to an AUC of 0.98, or to 1/25 of the constant prediction's
-	// RMSE.
+	// Label leakage is suspected if a model's score closes at least this fraction of the gap
+	// between a constant prediction and a perfect one. The fraction corresponds to an AUC of 0.98,
+	// or to 1/25 of the constant prediction's RMSE.
 	suspectSkill = .96
-	// A model is also suspicious if it is slightly less good but depends on one column. It must
-	// close the fraction dependentSkill of the same gap, and lose the fraction dependentShare of
-	// that improvement when the column is shuffled.
+	// Label leakage is also suspected if a very good model depends on a single column. The model
+	// must close the fraction dependentSkill of the gap between a constant prediction and a perfect
+	// one. Shuffling the column must then undo the fraction dependentShare of that improvement.
 	dependentSkill, dependentShare = .9, .8
 )
 

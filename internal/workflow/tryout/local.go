@@ -19,11 +19,13 @@ type localModels struct {
 // than it is.
 const minSwitchZScore = 1
 
-// bestLocal returns the nodes' best local models. First, each node chooses a model on its
-// validation rows. This selection is then compared, on the test rows, with using the same kind of
-// model (or the baseline) on every node. The best of these options is returned, because the
-// federated model must beat them all. The test rows can therefore only strengthen the local result,
-// and never select a model for an individual node.
+// bestLocal returns the best models that the nodes could use without a federation. The federated
+// model must beat these models.
+//
+// It compares several options on the test rows. In the first option, each node chooses its own kind
+// of model on its validation rows. In the other options, all nodes use the same kind of model, or
+// all use the baseline. The test rows thus decide only between whole options, and never select a
+// model for an individual node.
 func (r *Result) bestLocal(trivial []scores) localModels {
 	best := r.selectLocal()
 	consider := func(name string, perNode []scores) {
@@ -38,7 +40,9 @@ func (r *Result) bestLocal(trivial []scores) localModels {
 		}
 		consider(m.Name, perNode)
 	}
-	consider("trivial answer", trivial) // a JSON value that scripts read; the page shows "baseline"
+	// The name "trivial answer" appears in the JSON output, which scripts read. The HTML report
+	// displays it as "baseline".
+	consider("trivial answer", trivial)
 	return best
 }
 

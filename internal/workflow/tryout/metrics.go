@@ -46,8 +46,8 @@ func weightedNodeMean(t task.Task, perNode []scores, metric int) int64 {
 	return (sum + rows/2) / rows
 }
 
-// advantage returns how much better the receiver's primary metric is than the argument's, or NaN if
-// either is unknown.
+// advantage returns the amount by which the primary metric in f is better than the same metric in
+// the argument. It returns NaN if either value is unknown.
 func (f Metrics) advantage(others Metrics) float64 {
 	if f.kinds[0].Lower {
 		f, others = others, f

@@ -12,10 +12,12 @@ import (
 // record is a row together with its origin, node, time and series.
 type record struct {
 	row        schemas.Row
-	file, line int     // index in Config.Files, and line number in that file
-	nodeKey    string  // the file's node, or the row's value of Config.NodesBy; may be empty
-	time       float64 // NaN if the row has no time
-	series     int     // series number, from 1; 0 if the rows are not time series
+	file, line int // index in Config.Files, and line number in that file
+	// nodeKey determines the row's node. It is the node name of the row's file, or the row's value
+	// in the Config.NodesBy column. It may be empty.
+	nodeKey string
+	time    float64 // NaN if the row has no time
+	series  int     // series number, from 1; 0 if the rows are not time series
 }
 
 // readRecords returns the rows of all files.

@@ -9,8 +9,8 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// A rowPredictor writes the outputs for a batch of rows with features x. The at argument is the
-// index of the batch's first row among all rows being predicted.
+// A rowPredictor writes a model's outputs for a batch of rows with features x. Its first parameter
+// is the index of the batch's first row among all rows being predicted.
 type rowPredictor func(at int, rows []schemas.Row, x, outputs []float32)
 
 // modelPredictor returns a rowPredictor for p. The optional adjust callback applies a personal
@@ -46,8 +46,8 @@ func (s scorer) validation(n *node, predict rowPredictor) scores {
 		pick(s.data.ValidationHas, n.validation), predict)
 }
 
-// score scores the predictions for the given rows. The has argument lists the items that each row's
-// owner already has; see task.LeaveOut.
+// score scores the predictions for the given rows. For a recommender, has[i] lists the items that
+// the customer of row i already owns; see task.LeaveOut.
 func (s scorer) score(rows []schemas.Row, has [][]int32, predict rowPredictor) (sh scores) {
 	stats, width := s.data.Statistics, s.data.Schema.Features()
 	batch := min(len(rows), family.ChunkRows(max(width, s.outputs)))

@@ -14,29 +14,30 @@ import (
 type Series struct {
 	// Columns identifies a series within a node. It is empty if each node has a single series.
 	Columns []string `json:"columns"`
-	Window  int      `json:"window"` // number of rows in the recent mean of a series
+	// number of most recent rows of a series that the baseline averages
+	Window int `json:"window"`
 }
 
 const (
-	// A series should have one row per time step. maxRepeatShare is the tolerated fraction of rows
-	// whose series already has a row at the same step.
+	// A time series should have only one row per time step. maxRepeatShare is the maximum fraction
+	// of rows that may duplicate a time step of their series.
 	maxRepeatShare = .02
-	// minRegularShare is the minimum fraction of rows whose series also has a row at the previous
-	// time step. It is low because shops omit days without sales. Randomly timed events are still
-	// not mistaken for series: if they are dense enough to reach this fraction, they far exceed
-	// maxRepeatShare.
+	// For rows to count as time series, at least the fraction minRegularShare of them must follow a
+	// row of the same series at the previous time step. The limit is low because shops omit days
+	// without sales. Randomly timed events that are dense enough to reach this limit are still
+	// rejected, because they put too many rows on the same time step (see maxRepeatShare).
 	minRegularShare = .3
 	minSteps        = 8 // minimum number of time steps in a series
 
 	maxKeyColumns    = 3      // maximum number of columns that identify a series
-	maxKeyCandidates = 20     // maximum number of columns considered for the key
-	maxSearchRows    = 20_000 // number of newest rows used to search for the key
+	maxKeyCandidates = 20     // maximum number of columns that are tried as series identifiers
+	maxSearchRows    = 20_000 // number of newest rows used to find the columns that identify a series
 )
 
 // keyColumn is a candidate column for identifying series. Its values are encoded as integers.
 type keyColumn struct {
 	name   string
-	values []int32 // indexed by record
+	values []int32 // the column's encoded value for each row
 }
 
 // findSeries detects time series in records with a numeric label, and sets each record's series
@@ -143,7 +144,9 @@ func (c Config) keyColumns(records []*record) (all []keyColumn) {
 	inSchema(schemas.ID, schemas.Key, schemas.Category, schemas.Text)
 	for _, name := range c.Schema.Ignore[:min(len(c.Schema.Ignore), maxKeyCandidates-len(all))] {
 		texts, err := c.readColumn(name, records)
-		if err == nil { // an ignored column may be absent from a file
+		// Skip a column that cannot be read. Files need not contain the columns that the schema
+		// ignores.
+		if err == nil {
 			consider(name, denseIDs(len(records), func(i int) string { return texts[i] }))
 		}
 	}
@@ -182,9 +185,9 @@ type seriesSearch struct {
 	rows  []int   // indices of the records to use, newest first within each node
 }
 
-// best adds candidate columns to a key; the more argument is the number of columns to add. It
-// returns the extended key that gives the most regular series, and reports whether those series are
-// regular enough.
+// best searches for the columns that identify time series. It tries every way of adding the given
+// number of candidate columns to key. It returns the combination whose series most often have rows
+// at consecutive time steps, and reports whether that fraction reaches minRegularShare.
 func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyColumn, found bool) {
 	highest := 0.0
 	var extend func(key, candidates []keyColumn, more int)
@@ -224,8 +227,9 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 	return regular / rows
 }
 
-// chooseWindow sets the number of rows over which the recent mean is taken. It uses only rows that
-// are older than the test rows, and picks the window that best predicts the newest of them.
+// chooseWindow sets s.Window, the number of recent rows of a series that the baseline averages. It
+// does not use the test rows. Instead, it holds out the newest of the earlier rows, and picks the
+// window size that predicts them best.
 func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	histories, lowest := historiesOf(schema, older), math.Inf(1)
 	for _, window := range []int{7, 14, 28, 56} {

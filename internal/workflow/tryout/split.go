@@ -13,8 +13,9 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// One in holdoutEvery rows is a test row. One in holdoutEvery of the remaining rows is a validation
-// row, as in an import on a real node.
+// holdoutEvery sets the sizes of the splits. The fraction 1/holdoutEvery of all rows is used for
+// testing. The same fraction of the remaining rows is used for validation, as when a real node
+// imports data.
 const holdoutEvery = 5
 
 // Split describes how the test rows were chosen.
@@ -95,7 +96,7 @@ func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken 
 		})
 	}
 	aside := map[*record]bool{}
-	// Start at index 1 or later, so that a single row is never held out.
+	// Start at index 1 or later, so that a node with only one row keeps that row for training.
 	for i := 1 + rng.IntN(holdoutEvery-1); i < len(order); i += holdoutEvery {
 		aside[order[i]] = true
 	}
@@ -158,7 +159,7 @@ type calendar struct{ zone *time.Location }
 
 func calendarOf(s *schemas.Schema) calendar {
 	zone, err := timezone.Load(cmp.Or(s.Zone(), "UTC"))
-	if err != nil { // a valid schema has a known zone
+	if err != nil { // This cannot happen for a valid schema, whose time zone is always known.
 		return calendar{time.UTC}
 	}
 	return calendar{zone}
@@ -187,9 +188,10 @@ func (c calendar) format(t float64) string {
 	}
 }
 
-// holdoutCutoff returns a cutoff such that about one in holdoutEvery of the sorted times is at or
-// after it, or NaN if there is no such cutoff. It never separates equal times, and keeps whole days
-// together if possible.
+// holdoutCutoff returns the time at which the held-out rows start, given the sorted times of all
+// rows. About 1/holdoutEvery of the times are at or after this cutoff. The cutoff never separates
+// equal times, and keeps whole days together if possible. The result is NaN if there is no suitable
+// cutoff.
 func (c calendar) holdoutCutoff(times []float64) float64 {
 	cut, share := nearestCutoff(times, c.startOfDay)
 	if share >= .1 && share <= .3 {
@@ -202,9 +204,9 @@ func (c calendar) holdoutCutoff(times []float64) float64 {
 	return math.NaN()
 }
 
-// nearestCutoff chooses a cutoff at the start of a period, such as a day; the start callback maps a
-// time to the start of its period. The fraction of times after the cutoff is as close as possible
-// to 1/holdoutEvery. nearestCutoff returns the cutoff and this fraction.
+// nearestCutoff chooses the time at which the held-out rows start, and also returns the fraction of
+// times that are held out. That fraction is as close as possible to 1/holdoutEvery. The cutoff is
+// always the start of a period, such as a day. The callback maps a time to the start of its period.
 func nearestCutoff(times []float64, start func(float64) float64) (cut, share float64) {
 	for i := 1; i < len(times); i++ {
 		from, newer := start(times[i]), float64(len(times)-i)/float64(len(times))

@@ -29,12 +29,15 @@ type trial struct {
 	nodes []node           // nodes that have test rows
 
 	federated federatedRun
-	personal  []*personal.Model // per node; nil if the node would serve the federated model
-	pooled    centralModel
-	local     []*localResult // per node; nil if local training diverged
+	// each node's personal model; an entry is nil if the node would serve the federated model
+	personal []*personal.Model
+	pooled   centralModel
+	local    []*localResult // each node's local training result; an entry is nil if training diverged
 
-	mu          sync.Mutex // guards the fields below, and calls of Progress
-	done, round int        // number of finished training runs; latest federated round
+	mu sync.Mutex // guards the fields below, and calls of Progress
+	// done is the number of finished training runs, and round is the latest round of federated
+	// training.
+	done, round int
 }
 
 // federatedRun is the outcome of federated training.
@@ -87,7 +90,8 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	return t, err
 }
 
-// runFederation simulates the job on a data set whose natural partition is the nodes.
+// runFederation simulates federated training with the job's settings. The data set d must record
+// the node to which each row belongs.
 func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err error) {
 	defer t.updateProgress(func() { t.done++ })
 	x := simulate.Experiment{Name: "try", Partition: partition.Settings{Kind: "natural"},
@@ -125,8 +129,8 @@ func (t *trial) personalise(ctx context.Context) error {
 	return g.Wait()
 }
 
-// updateProgress runs the change callback while holding the lock, and then reports the new
-// progress.
+// updateProgress calls the given function, which updates the progress counters, and then reports
+// the new progress. It holds t.mu throughout.
 func (t *trial) updateProgress(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -76,8 +76,9 @@ type Result struct {
 	// BestLocal holds the best metrics that the nodes reach without a federation.
 	BestLocal Metrics `json:"best_alone"`
 	Outcome   Outcome `json:"outcome"`
-	// Gains of the best model, as nodes would serve it.
-	Gain             *Gain `json:"gain,omitempty"` // gain over BestLocal
+	// Gain and GainOverBaseline measure the best model in the form that nodes would serve,
+	// including any personalisation.
+	Gain             *Gain `json:"gain,omitempty"` // improvement over the nodes' best local models
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
 	// If the schema has text encoders, Hashed is the default model trained on hashed n-grams
 	// instead, and GainOverHashed is the best model's gain over it.
@@ -106,11 +107,13 @@ type Model struct {
 	// personalisation, each test row is predicted by its node's personal model.
 	Federated Metrics `json:"federated"`
 	Shared    Metrics `json:"shared"` // the federated model without personalisation
-	// For Local, each test row is predicted by its node's local model.
-	Local         Metrics  `json:"alone"`
-	Pooled        Metrics  `json:"pooled"`
-	Validation    Metrics  `json:"validation"` // like Federated, but on the validation rows
-	Rounds        int      `json:"rounds"`     // number of federated training rounds
+	// Local holds the metrics of the local models. Each test row is predicted by the local model of
+	// its own node.
+	Local  Metrics `json:"alone"`
+	Pooled Metrics `json:"pooled"`
+	// metrics of the models that nodes would serve, on the validation rows
+	Validation    Metrics  `json:"validation"`
+	Rounds        int      `json:"rounds"` // number of federated training rounds
 	ReleasedRound int      `json:"released_round"`
 	Nodes         []Node   `json:"nodes"`
 	Notes         []string `json:"notes,omitempty"`
@@ -120,9 +123,10 @@ type Model struct {
 	scorer
 	candidate candidate
 	// These slices are indexed by node.
-	predictors   []rowPredictor // the personal model if there is one, else the federated model
-	servedScores []scores       // test scores of the models in the predictors field
-	sharedScores []scores       // test scores of the federated model without personalisation
+	// each node's personal model, or the federated model if the node has none
+	predictors   []rowPredictor
+	servedScores []scores // test scores of the model that each node would serve
+	sharedScores []scores // test scores of the federated model without personalisation
 	local        []*localResult
 	personalised bool // at least one node has a personal model
 	// The primary metric on the validation rows after each round.
@@ -135,7 +139,8 @@ type Node struct {
 	Rows      int     `json:"rows"` // number of training rows
 	TestRows  int     `json:"test_rows"`
 	Federated Metrics `json:"federated"`
-	Local     Metrics `json:"alone"` // the local model of the same kind
+	// metrics of the node's local model of the same kind as the federated model
+	Local Metrics `json:"alone"`
 	// BestLocal holds the metrics of the node's best local model, which BestLocalModel names.
 	BestLocal      Metrics `json:"best_alone"`
 	BestLocalModel string  `json:"best_alone_model"`
@@ -197,8 +202,8 @@ func (m *Model) ImprovedNodes() string {
 
 func (m *Model) countImproved() (improved, evaluated int) {
 	for _, n := range m.Nodes {
-		// Do not count a node with an exact tie and too few rows for a confidence interval. Such
-		// ties are common.
+		// With very few test rows, the federated and local models often tie exactly. Do not count a
+		// node as evaluated if it has such a tie and too few rows for a confidence interval.
 		if n.Gain != nil && (n.Gain.Value != 0 || n.Gain.Low != nil) {
 			evaluated++
 		}

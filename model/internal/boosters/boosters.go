@@ -41,7 +41,7 @@ func Read(file []byte, columns []classic.Column) (*onnxfile.Graph, error) {
 type booster struct {
 	features  []feature
 	trees     ensemble
-	baseScore []float32 // initial value of each score, to which the trees add
+	baseScore []float32 // initial value of each model output, before the trees' leaf values are added
 	link      string    // ONNX operator applied to the scores, such as Sigmoid; empty if there is none
 }
 
@@ -75,7 +75,7 @@ func bindFeatures(features []feature, columns []classic.Column) ([]classic.Colum
 	}
 	byName := map[string]classic.Column{}
 	for _, c := range columns {
-		// LightGBM replaces spaces in names with underscores
+		// LightGBM replaces spaces in feature names with underscores, so accept that spelling too.
 		byName[strings.ReplaceAll(c.Name, " ", "_")] = c
 	}
 	for _, c := range columns {

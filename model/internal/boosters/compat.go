@@ -27,7 +27,7 @@ var oldestXGBoost, newestXGBoost = []int{2, 1}, []int{3, 4}
 func xgbWarnings(file []byte) (warnings []string) {
 	var head struct{ Version [2]int }
 	if err := json.Unmarshal(file, &head); err != nil {
-		return nil // Read reports the error
+		return nil // A malformed file gives no warnings, because Read rejects it with an error.
 	}
 	version := head.Version[:]
 	if slices.Compare(version, oldestXGBoost) < 0 || slices.Compare(version, newestXGBoost) > 0 {

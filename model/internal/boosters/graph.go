@@ -53,7 +53,9 @@ func (e *ensemble) addLeaf(score int, value float64) nodeRef {
 }
 
 func (e *ensemble) addTree(root nodeRef) {
-	if root.leaf { // TreeEnsemble requires the root to be a split
+	// The ONNX TreeEnsemble operator requires every root to be a split. If the tree is a single
+	// leaf, add a split whose two branches both lead to that leaf.
+	if root.leaf {
 		root = e.addSplit(split{trueBranch: root, falseBranch: root})
 	}
 	e.roots = append(e.roots, root.index)
@@ -114,7 +116,8 @@ func boolToInt(b bool) int64 {
 
 // graph returns the model as an ONNX graph with one input per feature.
 func (b *booster) graph(columns []classic.Column) (*onnxfile.Graph, error) {
-	// Intermediate names start with a newline, so they cannot collide with a column name.
+	// The names of the graph's intermediate values start with a newline, so that they cannot
+	// collide with a column name.
 	name := func(node int) string { return "\n" + strconv.Itoa(node) }
 	g := &onnxfile.Graph{Producer: Producer, Constants: map[string]*onnxfile.Tensor{
 		name(-1): {Type: onnxfile.Float, Shape: []int{len(b.baseScore)}, Floats: b.baseScore}}}

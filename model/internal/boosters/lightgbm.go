@@ -80,11 +80,12 @@ const (
 	// total is also limited to baseMembers plus one category per two bytes of the file. Models with
 	// LightGBM's default settings stay within that ratio, because their splits have at most 32
 	// categories.
-	maxMembers  = 1 << 22
-	baseMembers = 1 << 18 // categories allowed regardless of the file size
+	maxMembers = 1 << 22
+	// number of categories that the splits may always hold, however small the file is
+	baseMembers = 1 << 18
 
-	maxKeys      = 64 // maximum number of keys in a section
-	minTreeBytes = 64 // minimum average size of a tree in the file
+	maxKeys      = 64 // maximum number of keys in the file's header or in one tree
+	minTreeBytes = 64 // a file may have at most about one tree per this many bytes
 )
 
 func members(trees []section) (n int64) {
@@ -147,9 +148,11 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 	if err != nil {
 		return err
 	}
-	// The file does not record which feature each category list belongs to, but the lists are in
-	// feature order.
-	var unordered []int // features whose feature_infos entry is a list of codes, not a [range]
+	// The file has one list of category names for each pandas categorical feature. It does not
+	// record which feature a list belongs to, but the lists are in the same order as the features.
+	// unordered holds the indices of the unordered categorical features. The file's feature_infos
+	// line describes these with a list of codes rather than a [min:max] range.
+	var unordered []int
 	for at, text := range ranges {
 		if text != "none" && text[0] != '[' {
 			unordered = append(unordered, at)
@@ -172,9 +175,10 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			return slices.ContainsFunc(found, func(at int) bool { return at >= 0 })
 		}
 		// Find the feature that this category list belongs to. The file marks unordered categorical
-		// features, but an ordered one looks like a numeric feature, and a numeric feature may
-		// match the list by coincidence. So prefer the next unordered feature, provided that it
-		// matches the list and that enough unordered features remain for the remaining lists.
+		// features, but ordered ones look like numeric features. Any feature may also match the
+		// list by coincidence. The next unordered feature is therefore preferred if two conditions
+		// hold: it matches the list, and there are enough unordered features left for all remaining
+		// lists.
 		next, _ := slices.BinarySearch(unordered, at)
 		if len(unordered)-next >= len(lists)-i && fits(unordered[next]) {
 			at = unordered[next]
@@ -279,10 +283,11 @@ func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
 // float32Threshold converts a float64 threshold to the float32 threshold that splits the input
 // values in the same way.
 //
-// The only input in doubt is the float32 nearest to the threshold. If the model was trained on
-// float32 data, that input's exact value is compared with the threshold. Such a model is recognised
-// by its thresholds, which lie just above the midpoint of two float32 values. For other models, the
-// input is first converted to its shortest decimal representation.
+// Only one input value could fall on either side: the float32 nearest to the threshold. Its side
+// depends on the precision of the training data. If the data was float32, the exact value of that
+// input is compared with the threshold. This case is recognised by a threshold that lies just above
+// the midpoint of two float32 values. Otherwise, the input is converted to its shortest decimal
+// representation before the comparison.
 func float32Threshold(threshold float64) float32 {
 	const spareBits = 22 // a midpoint of two float32 values usually has this many trailing zero bits
 	threshold = min(max(threshold, -math.MaxFloat32), math.MaxFloat32)

@@ -40,17 +40,18 @@ type xgbLearner struct {
 
 type xgbModel struct {
 	Trees   []xgbTree
-	Weights []float32 `json:"weight_drop"`      // DART tree weights in XGBoost 3.4
-	Scores  []int     `json:"tree_info"`        // the score that each tree adds to
-	Rounds  []int     `json:"iteration_indptr"` // index of each boosting round's first tree
-	Cats    struct{ Enc []xgbCategories }
-	Sizes   struct {
+	Weights []float32 `json:"weight_drop"` // DART tree weights in XGBoost 3.4
+	// for each tree, the index of the model output that the tree adds to
+	Scores []int `json:"tree_info"`
+	Rounds []int `json:"iteration_indptr"` // index of each boosting round's first tree
+	Cats   struct{ Enc []xgbCategories }
+	Sizes  struct {
 		Parallel int `json:"num_parallel_tree,string"`
 	} `json:"gbtree_model_param"`
 }
 
 type xgbTree struct {
-	Left     []int     `json:"left_children"` // -1 for a leaf
+	Left     []int     `json:"left_children"` // index of each tree node's left child; -1 for a leaf
 	Right    []int     `json:"right_children"`
 	Features []int64   `json:"split_indices"`
 	Values   []float32 `json:"split_conditions"` // a split's threshold or a leaf's value
@@ -80,8 +81,8 @@ type xgbCategories struct {
 }
 
 func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
-	// Limit memory use by requiring this many bytes of the file per JSON object. An empty tree
-	// takes far more memory than file space.
+	// A file must have at least minBytes bytes per JSON object on average. This limits memory use,
+	// because an empty tree takes far more space in memory than in the file.
 	const minBytes = 16
 	if bytes.Count(file, []byte("{")) > len(file)/minBytes {
 		return nil, malformed(xgboost, "it contains more JSON objects than a valid file of this size "+
@@ -99,7 +100,9 @@ func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
 	case l.Booster.Name != "gbtree":
 		return nil, unsupported(xgboost, "the booster "+l.Booster.Name)
 	}
-	weights := slices.Concat(l.Booster.Weights, m.Weights) // a file has at most one of the two lists
+	// XGBoost versions store the DART tree weights in one of two places. At most one of these lists
+	// is non-empty.
+	weights := slices.Concat(l.Booster.Weights, m.Weights)
 	switch n := len(m.Trees); {
 	case l.Parameters.Targets > 1:
 		return nil, unsupported(xgboost, "multiple targets")
@@ -130,7 +133,7 @@ func replaceNonFinite(file []byte) []byte {
 		switch c := file[i]; {
 		case quoted && c == '\\' && i+1 < len(file):
 			out, i = append(out, c, file[i+1]), i+1
-		// NaN marks an unused threshold
+		// XGBoost writes NaN for a threshold that is not used, so 0 can replace it.
 		case !quoted && c == 'N' && bytes.HasPrefix(file[i:], []byte("NaN")):
 			out, i = append(out, '0'), i+len("NaN")-1
 		case !quoted && c == 'I' && bytes.HasPrefix(file[i:], []byte("Infinity")):
@@ -194,8 +197,9 @@ func (c xgbCategories) names(column classic.Column) (names []string, _ error) {
 		}
 		names = append(names, string(text[from:to]))
 	}
-	// XGBoost 3.2 stores character offsets instead of byte offsets, so non-ASCII names are split in
-	// the wrong places.
+	// XGBoost 3.2 stores character offsets instead of byte offsets, so category names with
+	// non-ASCII characters may have been split in the wrong places. If there are such names,
+	// require every name to match a category of the schema.
 	beyondASCII := strings.ContainsFunc(strings.Join(names, ""),
 		func(r rune) bool { return r > unicode.MaxASCII })
 	listed := make([]bool, len(names))
@@ -291,7 +295,9 @@ func (t *xgbTree) sets() (byNode map[int][]float32, ok bool) {
 		return nil, false
 	}
 	byNode = map[int][]float32{}
-	end := 0 // sets must not overlap, so their total size is bounded by the file size
+	// end is the offset at which the previous category set ends. Overlapping sets are rejected, so
+	// that the total size of the sets cannot exceed the file size.
+	end := 0
 	for i, node := range t.SetNodes {
 		from, size := t.SetsFrom[i], t.SetSizes[i]
 		if from < end || size < 0 || size > len(t.Members)-from {

@@ -188,7 +188,9 @@ func stridedCNN(b *builder, outputs int) {
 		stride = 4
 	}
 	first := 16
-	if b.spec.Input[0]*b.spec.Input[1] > 1<<19 { // 16 filters would exceed the layer size limit
+	// For very large images, use 8 filters in the first layer, because 16 would exceed the limit on
+	// a layer's size.
+	if b.spec.Input[0]*b.spec.Input[1] > 1<<19 {
 		first = 8
 	}
 	b.conv(first, 5, stride, 1, norms, true)
@@ -231,9 +233,10 @@ func shuffleNet(b *builder, outputs int) {
 	b.addClassifier(outputs)
 }
 
-// shuffleUnit adds a bottleneck block with a shortcut connection. The from and to arguments are the
-// numbers of input and output channels. If they are equal, the shortcut is the identity. Otherwise
-// the block halves the image size and adds channels, and the shortcut is an average pool.
+// shuffleUnit adds a ShuffleNet bottleneck block with a shortcut connection. Its integer arguments
+// are the numbers of input channels, output channels and groups. If the number of channels does not
+// change, the shortcut is the identity. Otherwise the block halves the image size and adds
+// channels, and the shortcut is an average pool.
 func (b *builder) shuffleUnit(name string, from, to, groups int) {
 	input, stride, made := b.nameLast(name+".in"), 1, to
 	if from != to {

@@ -9,8 +9,8 @@ import (
 func CheckNamed(name string, s *schemas.Schema) error {
 	named, ok := architectures[name]
 	if !ok || name == WideDeep || named.supportsColumns(s) {
-		// An unknown name is not an error here, because Architecture.Spec reports it.
-		// Network.CheckColumns checks custom layers.
+		// An unknown architecture name is accepted here, because Architecture.Spec reports it. An
+		// architecture with custom layers is also accepted, because Network.CheckColumns checks it.
 		return nil
 	}
 	ids, plain := s.IDColumn()
@@ -38,7 +38,7 @@ func suggestArchitecture(s *schemas.Schema) string {
 	ids, _ := s.IDColumn()
 	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
 		if name == "next-item" && s.Columns[max(ids, 0)].Kind != schemas.Sequence {
-			continue // next-item needs a sequence column
+			continue // Do not suggest the next-item architecture, which needs a sequence column.
 		}
 		if architectures[name].supportsColumns(s) {
 			return "use " + name

@@ -10,10 +10,10 @@ import (
 // Half returns a copy of s in which every layer except the last is half as wide and no layer is
 // frozen.
 //
-// If s needs protocol.ExtendedLayers, Half also adjusts channel groups and channel ranges (Spans)
-// to match the narrower layers, and keeps the width of layers that determine the output shape.
-// Other architectures get neither adjustment. Older versions of choir can run those and derive a
-// job's student themselves, so all versions must get the same result.
+// If s needs the protocol feature ExtendedLayers, Half makes two further adjustments. It adapts
+// channel groups and channel ranges (Spans) to the narrower layers, and it keeps the width of
+// layers that determine the output shape. Other architectures must not be adjusted: older versions
+// of choir also derive student models from them, and all versions must get the same result.
 func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
@@ -42,7 +42,9 @@ type halver struct {
 
 func newHalver(layers []nn.LayerInfo, s nn.Spec) halver {
 	h := halver{s, layers, map[string]int{"input": s.Input[len(s.Input)-1]}, map[string]bool{}}
-	given := map[string]bool{"input": true} // whether a layer's width is fixed by the network's input
+	// given records, for each layer, whether the width of the network's input alone determines the
+	// layer's width.
+	given := map[string]bool{"input": true}
 	for i, l := range layers {
 		h.oldWidth[l.Name] = l.Output[len(l.Output)-1]
 		given[l.Name] = !h.setsWidth(i) &&
@@ -103,7 +105,9 @@ func (h halver) narrowLayer(i, channels int) {
 		l.Groups--
 	}
 	if l.Kind == "shuffle" && l.Groups == 1 {
-		l.Groups = channels // one channel per group leaves the order unchanged
+		// A shuffle layer with one group does not reorder the channels. One group per channel has
+		// the same effect, so use that instead.
+		l.Groups = channels
 	}
 	before := h.oldWidth[info.From[0]]
 	if l.Spans != nil {

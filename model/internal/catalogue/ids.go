@@ -24,8 +24,9 @@ func recommendLSTM(b *builder, outputs int) {
 	b.useSpec(RecommendLSTM(0, b.ids[0], b.ids[1], 64, 128, outputs))
 }
 
-// matrixFactorisation builds a model that scores a single item (one output) or ranks the chosen
-// item above other items (several outputs).
+// matrixFactorisation builds a matrix factorisation recommender. With one output, it scores a
+// single item, using the logistic loss. With several outputs, it learns to rank the chosen item
+// above the other items, using the BPR loss.
 func matrixFactorisation(b *builder, outputs int) {
 	loss := "bpr"
 	if outputs == 1 {
@@ -76,7 +77,8 @@ func RecommendMLP(users, items, dim, hidden, answers int) nn.Spec {
 	}, Loss: "logistic"}
 }
 
-// RecommendLSTM is like RecommendMLP, but predicts from a sequence of user and item pairs.
+// RecommendLSTM returns a recommender that embeds a sequence of (user, item) pairs and passes it
+// through an LSTM. Each output is a logit.
 func RecommendLSTM(steps, users, items, dim, units, answers int) nn.Spec {
 	return nn.Spec{Input: []int{steps, 2}, Layers: []nn.LayerSpec{
 		{Name: "embedding", Kind: "embedding", Rows: []int{users, items}, Dim: dim},

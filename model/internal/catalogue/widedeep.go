@@ -31,8 +31,8 @@ const (
 // numeric.
 func wideDeep(b *builder, outputs int) { b.wideDeep(nil, nil, outputs) }
 
-// WideDeepFor returns the wide-deep architecture for the schema s, which may be nil. The hidden
-// argument lists the widths of the hidden layers; nil selects the default of one layer.
+// WideDeepFor returns the wide-deep architecture for the schema s, which may be nil. hidden[i] is
+// the width of hidden layer i. A nil slice selects the default, which is one hidden layer.
 func WideDeepFor(s *schemas.Schema, input, hidden []int, outputs int) nn.Spec {
 	b := &builder{spec: nn.Spec{Input: slices.Clone(input)}}
 	b.wideDeep(s, hidden, outputs)
@@ -85,9 +85,10 @@ func (b *builder) concat(name string, layers []string) []string {
 	return []string{name}
 }
 
-// embedColumns adds the layers that read the input. columns[i] is the column that input position i
-// belongs to. It returns the names of the embedding layers and, if some inputs are not ids, the
-// name of the layer that selects those inputs.
+// embedColumns adds the layers that read the network's input. columns[i] is the column that input
+// position i belongs to. The first result lists the names of the embedding layers. The second holds
+// the name of the layer that selects the inputs that are not ids, and is empty if there are no such
+// inputs.
 func (b *builder) embedColumns(columns []schemas.Column, classes int) (tables, plain []string) {
 	var ids []int
 	var spans [][]int
@@ -124,7 +125,9 @@ func (b *builder) embedBag(c *schemas.Column, at, classes int) string {
 		From: []string{"input"}, Spans: [][]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
 		Dim: min(max(classes, 8), 48, max(textParamBudget/greatest, 4)), Pool: "sqrt", Zeros: true,
 		Gain: min(math.Round(3*math.Sqrt(float64(classes))), 16)}
-	if c.Of != "" { // an ordered history rather than a set
+	// The column is a chronological history rather than an unordered set, so give newer items more
+	// weight.
+	if c.Of != "" {
 		l.Recency = DefaultRecency
 	}
 	b.add(l)

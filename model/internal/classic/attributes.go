@@ -49,12 +49,12 @@ var attributes = map[string]string{
 func UnknownAttributes(g *onnxfile.Graph) []string {
 	output, err := predictionOutput(g)
 	if err != nil {
-		return nil // Import reports the error
+		return nil // An invalid graph gives no warnings, because Import rejects it with an error.
 	}
 	var unknown modelimport.UnknownKeys
 	for _, n := range dependencies(g, output) {
 		if operators[n.Op] == nil && !slices.Contains(postOperators, n.Op) {
-			continue // Import rejects unknown operators
+			continue // An unknown operator needs no warning, because Import rejects it with an error.
 		}
 		known := strings.Fields(attributes[n.Op])
 		for _, name := range slices.Sorted(maps.Keys(n.Attributes)) {

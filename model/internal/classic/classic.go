@@ -28,9 +28,9 @@ const domain = "ai.onnx.ml"
 
 // Limits on the size of the imported model, so that a small graph cannot exhaust memory.
 const (
-	maxFeatures = 1 << 21 // total features in all intermediate values
-	maxSteps    = 16      // preprocessing steps between a column and a feature
-	maxExprLen  = 1000    // length of the expression that describes the post-processing
+	maxFeatures = 1 << 21 // maximum total number of features in all intermediate values of the graph
+	maxSteps    = 16      // maximum number of preprocessing operations between a column and a feature
+	maxExprLen  = 1000    // maximum length of the expression that describes the post-processing
 )
 
 // Column describes one position in a row of raw inputs.
@@ -62,15 +62,18 @@ func Supports(g *onnxfile.Graph) bool {
 	return slices.ContainsFunc(g.Nodes, func(n onnxfile.Node) bool { return n.Domain == domain })
 }
 
-// value is the symbolic output of a graph node for one row. Before the model it is a list of
-// features; after the model it is a function of the model's scores.
+// value describes symbolically what a graph node outputs for one row. For a preprocessing node, it
+// is a list of features. For the node that holds the model, and for later nodes, it is a function
+// of the model's raw scores.
 type value struct {
 	features []feature
-	rank     int // number of axes, including the batch axis; all but the first and last have length 1
+	// rank is the number of axes of the tensor, including the batch axis. All axes except the first
+	// and the last have length 1.
+	rank int
 
-	expr   string    // a function of the scores z, such as Sigmoid(z)
-	scorer scorer    // the model that computes z
-	bias   []float32 // added to the scorer's output to give z
+	expr   string    // the output as an expression in the model's raw scores z, such as Sigmoid(z)
+	scorer scorer    // the trees or linear model that computes the raw scores
+	bias   []float32 // constants that are added to the scorer's outputs to give the raw scores
 }
 
 // scorer is the model stage of a graph, which computes scores from features.
@@ -89,11 +92,12 @@ type scorer interface {
 
 // graphReader evaluates a graph symbolically, from its inputs to its prediction output.
 type graphReader struct {
-	graph    *onnxfile.Graph
-	columns  []Column
-	values   map[string]value
-	folded   map[string]*onnxfile.Tensor // constants computed by constant folding
-	features int                         // features created so far, for the maxFeatures limit
+	graph   *onnxfile.Graph
+	columns []Column
+	values  map[string]value
+	folded  map[string]*onnxfile.Tensor // constants computed by constant folding
+	// number of features created so far; must not exceed maxFeatures
+	features int
 
 	unmatched []modelimport.UnmatchedCategories
 }
@@ -129,7 +133,7 @@ var operators = map[string]operator{
 }
 
 // Import converts a graph to a Model. Graph inputs are matched to columns by name, or else by
-// position. If the numbers argument is true, the outputs are regression values rather than
+// position. The last argument is true for a regression model. Its outputs are numbers rather than
 // probabilities, so a final sigmoid is kept.
 func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	output, err := predictionOutput(g)

@@ -79,10 +79,13 @@ func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	return value{features: []feature{f}, rank: x.rank}, err
 }
 
-// lookUp returns a feature that encodes each category as a number. A category that matches key i
-// becomes values[i], and a category without a matching key becomes the other argument. The keys are
-// the texts argument for a string feature, and the keys argument otherwise. If no key matches a
-// missing value, the result has its strict field set.
+// lookUp returns a feature that encodes each category as a number, using an encoder's table of keys
+// and values. A category that matches key i becomes values[i]. Any other category becomes the
+// default value, which is the last argument. A string feature uses the string keys (texts), and any
+// other feature uses the numeric keys.
+//
+// If no key matches a missing value, the result's strict field is set, which means that the graph
+// defines no output for a missing category.
 func (r *graphReader) lookUp(
 	f feature, texts []string, keys []float64, values []float32, other float32,
 ) (_ feature, err error) {
@@ -126,17 +129,21 @@ func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 			found[at] = key
 		}
 	}
-	// An encoder with a single key is an imputer. That key is its marker for missing values, so it
-	// need not match a category.
+	// An encoder with a single key acts as an imputer, which fills in missing values. Its key is
+	// the marker for a missing value, so it is not an error if no category matches the key.
 	if len(keys) == 1 && f.fill == "" {
 		err = nil
 	}
 	return found, err
 }
 
-// numberKeyIndices is like stringKeyIndices but for numeric keys.
+// numberKeyIndices matches the column's categories to an encoder's numeric keys. It returns one key
+// index per category, followed by the index of the key for missing values. An index is -1 if no key
+// matches.
 func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
-	places, gap := map[float64]int{}, float64(f.eval(missing)) // places maps each key to its index + 1
+	// places maps each key to its index plus 1, so that 0 means absent. gap is the feature's value
+	// when the column's value is missing.
+	places, gap := map[float64]int{}, float64(f.eval(missing))
 	for i, key := range keys {
 		places[key] = i + 1
 	}
@@ -155,8 +162,9 @@ func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
 }
 
 // keysAreCategories reports whether an encoder's numeric keys are the column's category names read
-// as numbers (store "205" is key 205). If the keys could equally be category indices, it returns
-// false, because choir's documentation specifies indices in that case.
+// as numbers, so that key 205 means the category "205". Otherwise the keys are indices into the
+// column's list of categories. If both readings are possible, it returns false, because choir's
+// documentation specifies indices in that case.
 func keysAreCategories(keys []float64, f feature, c Column) bool {
 	changes := func(s step) bool { return s.op != opTruncate && s.op != opImpute }
 	if f.table != nil || slices.ContainsFunc(f.steps, changes) {

@@ -117,8 +117,8 @@ func floats(n *onnxfile.Node, name string) []float32 {
 	return n.Floats(name)
 }
 
-// splitsOf reads the attributes that are common to all three tree operators. The modes and values
-// arguments have one entry per tree node.
+// splitsOf builds the tree nodes from the attributes that are common to all three ONNX tree
+// operators. modes[i] is the comparison that tree node i performs, and values[i] is its threshold.
 func (r *graphReader) splitsOf(n *onnxfile.Node, x value, modes []int64, values []float32) (
 	*ensemble, error,
 ) {
@@ -162,7 +162,8 @@ func (r *graphReader) readLegacyEnsemble(
 	if err != nil || !allHaveLen(len(modes), trees, ids) || slices.Contains(modes, int64(modeMember)) {
 		return nil, cmp.Or(err, errTrees)
 	}
-	places := make(map[[2]int64]int, len(ids)) // maps a tree id and node id to a 1-based index
+	// places maps a tree id and node id to the node's index plus 1, so that 0 means absent.
+	places := make(map[[2]int64]int, len(ids))
 	for i, tree := range trees {
 		places[[2]int64{tree, ids[i]}] = i + 1
 		if i == 0 || tree != trees[i-1] {
@@ -237,8 +238,9 @@ func (r *graphReader) treeEnsemble(n *onnxfile.Node, x value) (value, error) {
 		transforms[n.Int("post_transform", 0)])
 }
 
-// readSets assigns a set of values to each modeMember split, in order. The argument holds all sets
-// concatenated, each terminated by a NaN.
+// readSets assigns a set of values to each split that tests set membership, in node order. The
+// argument holds all sets concatenated, each terminated by a NaN. readSets returns false if there
+// are too few sets.
 func (e *ensemble) readSets(sets []float32) (ok bool) {
 	for i := range e.nodes {
 		if n := &e.nodes[i]; n.mode == modeMember {

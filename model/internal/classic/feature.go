@@ -8,8 +8,9 @@ import (
 	"choir.example/model/internal/forest"
 )
 
-// feature is a function of one column, given by an optional lookup table followed by a list of
-// steps. Without a table the function is monotonic, except for a one-hot encoding step.
+// feature describes how preprocessing computes one model input from one column: an optional lookup
+// table, followed by a list of elementwise operations (steps). Without a table the function is
+// monotonic, unless one of the steps is a one-hot encoding.
 type feature struct {
 	column int  // index of the source column
 	text   bool // whether the value is a category string that is not yet encoded
@@ -18,9 +19,9 @@ type feature struct {
 	table        []float32
 	missingValue float32
 	steps        []step
-	// The fields replaced and fill describe a string imputer. The imputer substitutes the string in
-	// fill for missing values. If replaced is not empty, it does the same for the category with
-	// that name.
+	// These two fields describe an imputer for strings. The imputer substitutes the string f.fill
+	// for missing values. If f.replaced is not empty, the category with that name is also replaced
+	// by f.fill.
 	replaced, fill string
 	strict         bool // whether the graph defines no output for a missing category
 }
@@ -103,8 +104,8 @@ func (f feature) breakpoints(v float32) (below, upTo float32) {
 
 func finite(x float32) float32 { return min(max(x, -math.MaxFloat32), math.MaxFloat32) }
 
-// lastWhere returns the largest float32 that satisfies the predicate. The predicate must also be
-// true for all smaller values.
+// lastWhere uses binary search to find the largest float32 that satisfies the predicate. If the
+// predicate is true for a value, it must also be true for all smaller values.
 func lastWhere(holds func(float32) bool) float32 {
 	top, from := forest.SortKey(math.MaxFloat32), int32(0)
 	if !holds(0) {

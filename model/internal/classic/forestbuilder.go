@@ -25,7 +25,9 @@ type forestBuilder struct {
 
 // forestNode is a node of the forest.
 type forestNode struct {
-	left      int32 // index of the left child, which follows the right child; 0 for a leaf
+	// left is the index of the left child, or 0 for a leaf. The right child is stored just before
+	// the left child.
+	left      int32
 	input     int32
 	threshold float32
 	score     int16 // the first score that the leaves of this subtree add to
@@ -48,7 +50,8 @@ func (e *ensemble) build(bias []float32, link string) (Model, error) {
 	}
 	f.Sums, f.Outputs, f.Link = len(bias), len(bias), link
 	f.Base, f.Mix, f.Shift = bias, identity(len(bias)), make([]float32, len(bias))
-	// This link averages all scores into one value, so a single output suffices.
+	// The MeanLogit link function averages all scores into one value, so the forest needs only one
+	// output.
 	if link == forest.MeanLogit {
 		f.Outputs, f.Mix, f.Shift = 1, f.Mix[:len(bias)], f.Shift[:1]
 	}
@@ -157,7 +160,9 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 	}
 	passes, unknown := n.passes(f.eval(math.MaxFloat32)), n.passes(f.eval(missing))
 	rest, split := side(passes), false
-	before := func(cut float32) { // prepends a split to the chain
+	// One split of the source model may become a chain of threshold splits. This function adds a
+	// split with the given threshold to the front of the chain.
+	before := func(cut float32) {
 		passes, split = !passes, true
 		p.slots = append(p.slots, rest, side(passes))
 		rest = forestNode{left: int32(len(p.slots) - 1), input: int32(2 * f.column), threshold: cut,
@@ -171,7 +176,9 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 			before(cut)
 		}
 	}
-	if !split && unknown != passes { // the split only separates missing values from all others
+	// If no threshold changes the result of the test, the original split may still separate missing
+	// values from all other values. Express that as a split at the largest float32.
+	if !split && unknown != passes {
 		passes, rest = unknown, side(unknown)
 		before(math.MaxFloat32)
 	}

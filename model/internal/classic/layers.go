@@ -10,17 +10,19 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// layerBuilder converts the preprocessing and the first weighted sums of a linear model to network
-// layers. The pipeline's scaling goes into a frozen scale layer, so that the dense layer after it
-// can be trained and quantised. An embedding layer holds the contribution of each category to the
-// sums.
+// layerBuilder converts a scikit-learn pipeline's preprocessing and first linear layer to network
+// layers. The pipeline's scaling becomes a frozen scale layer, so that the dense layer after it can
+// be trained and quantised. Categorical columns become an embedding layer, which holds each
+// category's contribution to the linear layer's outputs.
 type layerBuilder struct {
-	count         int       // number of scores
-	scales, shift []float32 // indexed by column
+	count         int       // number of scores, that is, outputs of the linear layer
+	scales, shift []float32 // factor and offset that the scale layer applies to each column
 	scaled        bool
-	weights       []float64 // columns × scores
+	weights       []float64 // weight matrix, with shape columns × scores
 	bias          []float64
-	tables        [][]float32 // a categories × scores table for each column, or nil
+	// tables holds the embedding table of each column, with shape categories × scores. An entry is
+	// nil if the column has no table.
+	tables [][]float32
 	// missingInputs holds, for each column, the input that represents a missing value, or NaN if
 	// there is none. For a categorical column, it is the index of an extra row in the column's
 	// table.
@@ -135,7 +137,9 @@ func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) 
 		l.scales[f.column], l.shift[f.column] = float32(gain), float32(shift)
 		l.scaled = l.scaled || len(f.steps) > 0
 	}
-	if gain != 0 { // rewrite the feature in terms of the scaled column
+	// The feature is gain·x + shift for the raw column value x, but the dense layer receives x
+	// after scaling. Convert both coefficients so that they apply to the scaled value.
+	if gain != 0 {
 		gain /= float64(l.scales[f.column])
 		shift -= gain * float64(l.shift[f.column])
 	}
@@ -178,8 +182,8 @@ func (l *layerBuilder) model(activation string) (m Model, err error) {
 	return m, nil
 }
 
-// finish appends the remaining dense layers and the link function. The scores argument is the
-// number of outputs before the link function.
+// finish appends the remaining dense layers and the link function to the model. The last argument
+// is the number of outputs before the link function is applied.
 func (m *Model) finish(rest []dense, link string, scores int) {
 	for i, d := range rest {
 		m.add(nn.LayerSpec{Name: fmt.Sprint("linear", i+2), Kind: "dense", Units: len(d.bias),

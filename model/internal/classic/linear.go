@@ -21,7 +21,7 @@ type linear struct {
 	columns  []Column
 	features []feature
 	hidden   []dense
-	weights  []float32 // scores × inputs
+	weights  []float32 // weight matrix of the output layer, with shape outputs × inputs
 }
 
 // dense is a hidden layer of a multilayer perceptron, or a PCA projection.
@@ -30,8 +30,8 @@ type dense struct {
 	activation    string
 }
 
-// activations maps each expression that may feed another layer to the name of its activation
-// function.
+// activations lists the functions of a layer's outputs z that are supported between two layers. It
+// maps each expression to choir's name for that activation function.
 var activations = map[string]string{scores: "", sigmoid: "sigmoid", "Relu(z)": "relu",
 	"Tanh(z)": "tanh"}
 

@@ -53,8 +53,9 @@ func applyPostTransform(s scorer, bias []float32, transform string) (value, erro
 	return value{scorer: s, bias: bias, expr: form, rank: 2}, nil
 }
 
-// applyPostOp applies a node that follows the model to x. It folds the node into the model if
-// possible, and otherwise extends the expression of x.
+// applyPostOp applies a post-processing node n to x, the output of the model so far. If possible,
+// it folds the operation into the model's weights and bias. Otherwise it adds the operation to the
+// symbolic expression x.expr.
 func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
 	if y, ok := r.rescaled(n, x); ok {
 		return y, nil
@@ -77,7 +78,8 @@ func (r *graphReader) applyPostOp(n *onnxfile.Node, x value) (value, error) {
 	for _, name := range n.Inputs {
 		v, t := r.values[name], r.tensor(name)
 		switch {
-		case t != nil && n.Op == "ReduceSum": // skip the axes input
+		// The constant input of ReduceSum only lists the axes, so it is not part of the expression.
+		case t != nil && n.Op == "ReduceSum":
 		case t != nil && t.Len() == 1:
 			forms = append(forms, strings.Trim(fmt.Sprint(t.Floats, t.Ints), "[ ]"))
 		case v.scorer != x.scorer || !slices.Equal(v.bias, x.bias) || len(forms) > 2:
@@ -126,8 +128,9 @@ func (r *graphReader) isRowWise(n *onnxfile.Node) bool {
 	return true
 }
 
-// link returns the link function of package forest that converts the scores to logits. If the
-// numbers argument is true, the function converts them to regression values instead.
+// link returns the name of the link function that converts the model's raw scores to logits. The
+// names are defined in package forest. If the argument is true, the model is a regression model,
+// and the link function gives the predicted values instead.
 func (x value) link(numbers bool) (string, error) {
 	if x.scorer == nil {
 		return "", errors.New("the graph has no trees and no linear model; convert the whole pipeline")

@@ -91,8 +91,10 @@ func (r *graphReader) recordUnmatchedKeys(f feature, texts []string, numbers []f
 }
 
 func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
-	if len(keys) > 1 || f.fill != "" { // a single key is an imputer's missing-value marker
-		// importing the encoder reports this error
+	// Skip an encoder that acts as an imputer. Its only key is the marker for missing values, and
+	// is not expected to match a category.
+	if len(keys) > 1 || f.fill != "" {
+		// The error is ignored here, because it is reported when the encoder itself is imported.
 		found, _ := f.stringKeyIndices(keys, r.columns[f.column])
 		r.recordUnmatched(r.columns[f.column], keys, found, func(key string) bool {
 			return slices.Contains(missingTokens, key)
@@ -115,9 +117,10 @@ func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 		func(key string) bool { return key == "NaN" })
 }
 
-// recordUnmatched records the unmatched keys and categories of a column, unless the column already
-// has an entry. The found argument holds the key index of each category, followed by the key index
-// for missing values.
+// recordUnmatched records the encoder keys that match none of the column's categories, and the
+// categories that match no key. Only the first mismatch report for each column is kept. found[i] is
+// the index of the key that matches category i, and the last element is the index of the key for
+// missing values.
 func (r *graphReader) recordUnmatched(
 	c Column, keys []string, found []int, isGap func(string) bool,
 ) {

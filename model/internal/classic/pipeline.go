@@ -125,8 +125,8 @@ func (*graphReader) imputer(n *onnxfile.Node, x value) (value, error) {
 	return x.appendStep(opImpute, n.Floats("imputed_value_floats"))
 }
 
-// appendStep returns x with a step appended to each feature. The by argument holds either one
-// operand for all features or one operand per feature.
+// appendStep returns x with the elementwise operation op applied to each feature. The slice of
+// operands holds either one value for all features or one value per feature.
 func (x value) appendStep(op string, by []float32) (value, error) {
 	if len(by) != 1 && len(by) != len(x.features) || !flat.Finite(by) {
 		return x, fmt.Errorf("the operator has %d constants for %d features; expected finite "+

@@ -11,8 +11,9 @@ import (
 
 // This file folds post-processing steps into the model's weights and bias.
 
-// rescaled folds node n into the scores if n is an arithmetic operation with a constant, and
-// reports whether it did. A factor that is part of a recognised pattern, such as -1, is not folded.
+// rescaled handles a node n that applies arithmetic with a constant to the model's scores. It folds
+// the operation into the model's weights and bias, and reports whether it did. A factor such as -1
+// is not folded if it belongs to one of the post-processing patterns that the importer recognises.
 func (r *graphReader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	by := r.constant(n, 1).Floats
 	if by == nil && (n.Op == "Add" || n.Op == "Mul") {
@@ -41,7 +42,9 @@ func (r *graphReader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	case plain && (len(by) > 1 || by[0] != -1), x.expr == secondScore, x.expr == secondProbability:
 		x.expr = scores
 		return r.scaled(x, by), true
-	case x.expr == "Exp(z)" && len(by) == 1 && by[0] > 0: // the factor is XGBoost's base score
+	// XGBoost multiplies exp(z) by its base score. That is the same as adding the logarithm of the
+	// base score to z.
+	case x.expr == "Exp(z)" && len(by) == 1 && by[0] > 0:
 		return x.shifted([]float32{float32(math.Log(float64(by[0])))}, 1), true
 	}
 	return x, false

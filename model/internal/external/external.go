@@ -40,12 +40,15 @@ type External struct {
 	Predict func(x, out []float32) error `json:"-"`
 
 	trained []safetensors.Tensor // the model's parameters in order, without their data
-	fixed   []safetensors.Tensor // initial personal tensors, and integer tensors
+	// tensors that rounds do not change: the initial values of personal tensors, and integer
+	// tensors
+	fixed []safetensors.Tensor
 }
 
-// partition classifies the tensors as frozen, personal or trained, and returns the values of the
-// trained tensors. The personal and frozen arguments are name patterns. A tensor in the untrained
-// set is also frozen, unless it matches a personal pattern.
+// partition classifies the tensors as frozen, personal (trained by each node for itself) or trained
+// by the federation. It returns the values of the last group. The last two arguments hold the name
+// patterns of the personal and frozen tensors. A tensor that is marked in the untrained map is also
+// frozen, unless it matches a personal pattern.
 func (e *External) partition(
 	all []safetensors.Tensor, tied tiedTensors, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {
@@ -108,8 +111,8 @@ func checkPatterns(
 }
 
 // CheckFinite returns an error if params contains a NaN or an infinity. The error names the tensor
-// that holds the first such value. params may be a part of the model's parameters; the at argument
-// is the offset at which that part starts.
+// that holds the first such value. params may be a part of the model's parameters, in which case
+// the first argument is the offset at which that part starts.
 func (e *External) CheckFinite(at int, params []float32) error {
 	i := flat.IndexNonFinite(params)
 	if i < 0 {
