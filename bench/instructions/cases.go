@@ -32,7 +32,8 @@ func runAll(cases []benchCase) error {
 	if err := kernel.Check(); err != nil {
 		return err
 	}
-	runtime.LockOSThread() // only one thread is counted
+	// The counter follows a single OS thread, so the workloads must stay on this thread.
+	runtime.LockOSThread()
 	for _, c := range cases {
 		work, err := c.prepare()
 		if err == nil {
@@ -63,7 +64,9 @@ func randomValues(n int) []float32 {
 	for i := range min(n, period) {
 		x[i] = float32(i*37%period-period/2) / 1000
 	}
-	for i := period; i < n; i *= 2 { // copy in blocks; a loop over elements would flood qemu's log
+	// Fill the rest of x by copying the values that are already there. Setting each element
+	// separately would flood qemu's log with executed instructions.
+	for i := period; i < n; i *= 2 {
 		copy(x[i:], x[:i])
 	}
 	return x

@@ -40,12 +40,13 @@ func trace(path string, program ...string) ([]int, error) {
 type counter struct {
 	sizes     map[string]int // instruction count by block address (without leading zeros)
 	block     string         // address of the block that qemu is currently listing
-	thread    string         // the thread that is being counted, if any
+	thread    string         // id of the thread being measured; empty between measurements
 	preempted bool           // true while the thread runs Go's scheduler, which is not counted
 	counts    []int
 }
 
-// count returns the number of instructions from each beginCount to the next endCount.
+// count reads qemu's log and returns one instruction count per measurement. A measurement runs from
+// a call of beginCount to the next call of endCount.
 func count(log io.Reader) ([]int, error) {
 	c := counter{sizes: map[string]int{}}
 	lines := bufio.NewScanner(log)

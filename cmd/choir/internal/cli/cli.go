@@ -17,9 +17,11 @@ import (
 
 // Terminal holds a command's output streams. Data goes to Out and messages go to Err.
 type Terminal struct {
-	Out, Err   io.Writer
-	ScryptWork int // scrypt work factor for new passphrases (seal.Lock); 0 outside tests
-	// Dial replaces TCP for connections to coordinators. It is nil outside tests.
+	Out, Err io.Writer
+	// ScryptWork is the scrypt work factor for new passphrases. Only tests set it; 0 selects the
+	// default.
+	ScryptWork int
+	// Dial lets tests replace the TCP connections to coordinators. It is nil outside tests.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 

@@ -6,9 +6,10 @@ import (
 	"choir.example/internal/present/names"
 )
 
-// ShowNames returns a writer that replaces generated identifiers with the names that users chose;
-// see names.Show. Callers must not split a word across two writes, because each write is processed
-// separately.
+// ShowNames returns a writer that makes messages readable before it passes them to w. Some
+// user-chosen names are stored as encoded identifiers (such as Punycode), and the writer decodes
+// them with names.Show. Callers must not split a word across two writes, because each write is
+// processed separately.
 func ShowNames(w io.Writer) io.Writer { return nameWriter{w} }
 
 type nameWriter struct{ w io.Writer }

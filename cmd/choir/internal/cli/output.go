@@ -44,13 +44,17 @@ func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(verbatim(w), 
 type Table struct {
 	head []string
 	rows [][]string
-	data bool // the cells hold user data and are printed without name substitution
+	// data is true if the cells hold user data. Encoded identifiers in such cells are printed as
+	// they are, instead of being decoded to names.
+	data bool
 }
 
 // NewTable returns an empty table with the given column headers.
 func NewTable(head ...string) *Table { return &Table{head: head} }
 
-// NewDataTable is like NewTable, but never replaces identifiers in its cells with names.
+// NewDataTable returns an empty table for user data, with the given column headers. Unlike
+// NewTable, it does not decode cells that look like encoded names, because that would alter the
+// data.
 func NewDataTable(head ...string) *Table { return &Table{head: head, data: true} }
 
 // Add appends a row.
@@ -67,8 +71,8 @@ func (t *Table) Add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// Print writes the table to w. If the table has no rows, it prints the text of the none argument
-// instead.
+// Print writes the table to w. If the table has no rows, Print writes the message in its second
+// argument instead.
 func (t *Table) Print(w io.Writer, none string) error {
 	if len(t.rows) == 0 {
 		_, err := fmt.Fprintln(w, none)

@@ -73,10 +73,12 @@ func (m *Meter) Count(done, total int64, unit string) {
 	}
 }
 
-// Rounds reports progress in rounds: done is the number of finished rounds, and total is the number
-// of all rounds. The detail argument describes the latest round. Rounds also shows an estimate of
-// the remaining time, for which it needs first: the number of the round that started when the meter
-// was created.
+// Rounds updates the meter with the number of finished rounds (done) and the total number of
+// rounds, and shows an estimate of the remaining time. The detail argument is a description of the
+// latest round.
+//
+// The argument named first is the number of the round that started when the meter was created. It
+// is needed to compute the average time per round.
 func (m *Meter) Rounds(first, done, total int, detail string) {
 	if !m.due() {
 		return
@@ -89,7 +91,7 @@ func (m *Meter) Rounds(first, done, total int, detail string) {
 		return
 	}
 	if m.bar != nil && now.Sub(m.lastPrinted) < redrawInterval {
-		return // rounds may finish faster than the terminal can redraw
+		return // Skip this redraw, because rounds may finish faster than the terminal can display them.
 	}
 	m.lastPrinted = now
 	m.draw(uint64(done), uint64(total), progressbar.OptionShowCount(),

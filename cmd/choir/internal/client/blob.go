@@ -63,8 +63,9 @@ func ReadBlob(
 
 // Backup opens a stream with a backup of a coordinator's state. Cancelling ctx closes the stream.
 //
-// Backup normally fails if no coordinator can confirm that its state is up to date. If the
-// unconfirmed argument is true, it then falls back to the first coordinator that responds.
+// By default, Backup fails if no coordinator can confirm that its state is up to date. If the
+// unconfirmed argument is true, Backup does not fail in that case. It backs up the first
+// coordinator that responds, whose state may be out of date.
 func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStream, error) {
 	s, err := f.openBackup(ctx, false)
 	if status.Code(err) == codes.Unavailable && isServerError(err) {

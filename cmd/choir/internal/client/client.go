@@ -104,16 +104,19 @@ func (a *failoverConn) tryAll(ctx context.Context, f func(conn *grpc.ClientConn)
 	return err
 }
 
-// tryFrom is like tryAll but starts at connection attempt i (see addressForAttempt). The failed
-// argument holds the errors of the earlier attempts. tryFrom returns the number of the attempt that
-// got a response.
+// tryFrom calls f with a connection to each coordinator in turn, until one of them handles the
+// call. The connection attempts are numbered, and tryFrom starts at number i so that a caller can
+// resume after a failure. The failed argument holds the errors of the earlier attempts. tryFrom
+// returns the number of the attempt that got a response.
 func (a *failoverConn) tryFrom(
 	ctx context.Context, i int, failed unavailableError, f func(conn *grpc.ClientConn) error,
 ) (int, error) {
 	for ; i < 2*len(a.f.Addresses); i++ {
 		address, waitLonger, due := a.f.addressForAttempt(i)
 		if !due || i >= len(a.f.Addresses) && isServerError(failed) {
-			// Once a coordinator has responded, do not retry the unresponsive ones.
+			// The first pass over the addresses skips those that are known to be unresponsive, and
+			// the second pass retries only those. The second pass is unnecessary once a coordinator
+			// has responded, even with an error.
 			continue
 		}
 		conn, err := a.connect(ctx, address, waitLonger)
@@ -150,8 +153,8 @@ func (a *failoverConn) connect(
 
 // addressForAttempt returns the address to try in connection attempt i. The attempts make two
 // passes over the addresses. The first pass tries the addresses in order. The second pass retries
-// the unresponsive addresses, because they may only be slow. The due result is false if the caller
-// should skip this attempt.
+// the unresponsive addresses, because they may only be slow. The last result (due) is false if the
+// address does not belong in the current pass, in which case the caller skips the attempt.
 func (f *Federation) addressForAttempt(i int) (address string, waitLonger, due bool) {
 	n := len(f.Addresses)
 	address, waitLonger = f.Addresses[i%n], i >= n
@@ -233,13 +236,14 @@ type retryStream struct {
 	ctx  context.Context // the stream's context, as in grpc.ClientStream.Context
 	open func(conn *grpc.ClientConn) (grpc.ClientStream, error)
 
-	attempt  int // current attempt; see addressForAttempt
+	attempt  int // number of the connection attempt that opened the stream
 	failed   unavailableError
 	request  any
 	gotReply bool
 }
 
-// next opens the stream, starting at attempt i, and resends the request if one was already sent.
+// next opens the stream to the first coordinator that responds, starting at connection attempt
+// number i. If the request was already sent to another coordinator, next sends it again.
 func (s *retryStream) next(i int) (err error) {
 	s.attempt, err = s.conn.tryFrom(s.ctx, i, s.failed, func(conn *grpc.ClientConn) error {
 		stream, err := s.open(conn)
@@ -252,7 +256,8 @@ func (s *retryStream) next(i int) (err error) {
 			return nil
 		}
 		if err := stream.SendMsg(s.request); err != nil && !errors.Is(err, io.EOF) {
-			// io.EOF is ignored because RecvMsg then returns the real error.
+			// SendMsg returns io.EOF if the stream has failed. That error is not returned here,
+			// because the next call to RecvMsg reports the actual cause.
 			return err
 		}
 		return stream.CloseSend()

@@ -122,7 +122,9 @@ func Open(dir string) (*Federation, error) {
 	f.RootCertificate = f.Roots.Present()
 	got := seal.Fingerprint(f.RootCertificate.Raw)
 	if _, ok := f.Roots.Find(strings.ToLower(f.Root)); ok {
-		f.Root = got // an interrupted Save can leave an older root in context.yaml
+		// If Save was interrupted, context.yaml may still name an earlier root certificate than
+		// root.crt does. Use the current one.
+		f.Root = got
 	}
 	if !strings.EqualFold(got, f.Root) {
 		return nil, usererr.WithHint(fmt.Errorf("%s contains root certificate %s, but context.yaml "+
@@ -210,7 +212,7 @@ func Save(dir string, f ContextFile, roots seal.Lineage) error {
 		fmt.Fprintf(&b, "  - %q\n", a)
 	}
 	row := roots.Row()
-	slices.Reverse(row) // the current root comes first
+	slices.Reverse(row) // root.crt lists the current root certificate first
 	if err := WritePEM(filepath.Join(dir, "root.crt"), "CERTIFICATE", row...); err != nil {
 		return err
 	}

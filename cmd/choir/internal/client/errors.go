@@ -37,7 +37,8 @@ func Explain(err error) error {
 	case codes.Canceled:
 		return errors.New("interrupted")
 	}
-	return text // this error still carries the gRPC code and reason
+	// No hint applies. Callers can still read the gRPC code and the reason from the returned error.
+	return text
 }
 
 // unavailableHint adds a hint to an error with code Unavailable.

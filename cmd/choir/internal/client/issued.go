@@ -9,7 +9,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// SaveIssued stores a certificate that was issued from this context, for choir credential list.
+// SaveIssued stores a certificate in the context directory from which it was issued, so that `choir
+// credential list` can show it.
 func SaveIssued(dir string, der []byte) error {
 	sub := filepath.Join(dir, "issued")
 	if err := os.MkdirAll(sub, 0o700); err != nil {
@@ -18,7 +19,8 @@ func SaveIssued(dir string, der []byte) error {
 	return WritePEM(filepath.Join(sub, seal.Fingerprint(der)+".crt"), "CERTIFICATE", der)
 }
 
-// MarkRevoked records that a certificate was revoked from this context, for choir credential list.
+// MarkRevoked records in the context directory that the user has revoked a certificate, so that
+// `choir credential list` can show it as revoked.
 func MarkRevoked(dir, fingerprint string) error {
 	sub := filepath.Join(dir, "issued")
 	if err := os.MkdirAll(sub, 0o700); err != nil {
@@ -27,7 +29,8 @@ func MarkRevoked(dir, fingerprint string) error {
 	return seal.WriteFile(filepath.Join(sub, fingerprint+".revoked"), nil)
 }
 
-// IsMarkedRevoked reports whether a certificate was revoked from this context.
+// IsMarkedRevoked reports whether the context directory records that the user has revoked the
+// certificate.
 func IsMarkedRevoked(dir, fingerprint string) bool {
 	_, err := os.Lstat(filepath.Join(dir, "issued", fingerprint+".revoked"))
 	return err == nil

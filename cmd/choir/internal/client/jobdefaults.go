@@ -17,8 +17,8 @@ func (f *Federation) NodesBelowProtocol(
 	return f.Operators().GetStatus(ctx, &choirv1.StatusRequest{OlderNodes: true, OlderThan: version})
 }
 
-// ReleaseWithSettings returns a release with the settings of its model, or nil if there is no such
-// release.
+// ReleaseWithSettings fetches a release, including the settings with which its model was trained.
+// It returns nil if there is no such release.
 func (f *Federation) ReleaseWithSettings(
 	ctx context.Context, ref *choirv1.ReleaseRef,
 ) (*choirv1.Release, error) {

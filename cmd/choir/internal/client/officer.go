@@ -12,9 +12,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Officer is the client that a privacy officer uses: a Federation plus the current privacy policy.
-// The fetched policy holds the sequence number for the next decision, so each Officer value can
-// sign only one decision.
+// Officer is the client that a privacy officer uses. It combines a Federation with the current
+// privacy policy.
+//
+// An Officer value can sign only one decision, such as a job approval. Each decision needs a new
+// sequence number, and that number is fetched only once, together with the policy.
 type Officer struct {
 	*Federation
 	Policy *choirv1.Policy // the policy currently in force

@@ -62,8 +62,8 @@ func (r *RootFlags) OpenRoot(t *cli.Terminal, f *Federation) (*seal.Root, error)
 	return root, nil
 }
 
-// contextMutex guards changes to the context during TLS handshakes, because the console opens
-// several connections concurrently.
+// contextMutex guards the context directory's root certificates, which a TLS handshake may update.
+// The lock is needed because choir console opens several connections concurrently.
 var contextMutex sync.Mutex
 
 // TLS returns the TLS configuration for connecting to a coordinator. If the federation's root has
@@ -94,7 +94,8 @@ func (f *Federation) SaveRoots(roots seal.Lineage) error {
 		f.Cluster, was,
 		f.Root)
 	if err := Save(f.Dir, f.ContextFile, roots); err != nil {
-		// The next command will try to save the root again.
+		// A failed save is only a warning, because the next command will try to save the new root
+		// certificate again.
 		fmt.Fprintf(f.Messages, "choir: warning: cannot save the new root certificate in the "+
 			"context: %v\n", err)
 	}

@@ -24,7 +24,8 @@ func readReceipt(path string) (file []byte, ok bool) {
 		return nil, false
 	}
 	defer f.Close()
-	file, _ = io.ReadAll(io.LimitReader(f, 1<<20)) // a read error shows up later as a decoding error
+	// A read error is ignored here, because the incomplete receipt fails to decode later.
+	file, _ = io.ReadAll(io.LimitReader(f, 1<<20))
 	return file, strings.HasPrefix(string(file), audit.WithdrawalMagic)
 }
 

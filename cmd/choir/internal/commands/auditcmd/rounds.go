@@ -47,8 +47,8 @@ type roundAttempt struct {
 	Masking *groups.Attempt `json:"masking,omitempty"`
 }
 
-// collectAttempts returns the attempts of the named job, in the order in which they were opened. An
-// empty name selects all jobs.
+// collectAttempts returns the round attempts of the named job, in the order in which they started.
+// An empty name selects all jobs.
 func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 	out := []*roundAttempt{}
 	find := func(job string, round uint64, attempt uint32) *roundAttempt {
@@ -57,7 +57,9 @@ func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 				return r
 			}
 		}
-		return &roundAttempt{} // the record belongs to another job; the result is discarded
+		// No such attempt was collected, because the record belongs to another job. Return a dummy
+		// value, so that changes to it have no effect.
+		return &roundAttempt{}
 	}
 	maskings := auditreport.Maskings{}
 	for i, r := range records {

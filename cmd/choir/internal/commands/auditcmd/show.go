@@ -117,8 +117,9 @@ func roundOf(r audit.Record) (job string, round uint64, ok bool) {
 	return j.String(), n.Uint(), true
 }
 
-// readableRecord is like readableFields but also resolves node names. The records of a masked
-// attempt identify nodes only by their index within a group.
+// readableRecord converts an audit record to a map for output, with readable field names and
+// values. The records of a masked attempt identify nodes only by their index within a group, so
+// readableRecord replaces those indexes with node names.
 func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	out := readableFields(reflect.ValueOf(r).Elem()).(map[string]any)
 	named := func(sets []uint64) (names [][]string) {
@@ -146,8 +147,9 @@ func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	return out
 }
 
-// nameSets converts the fixed sets of all groups in a record to lists of node names, and stores the
-// lists in out["sets"]. It removes that entry if there are no fixed sets.
+// nameSets stores the node names of each fixed set in out["sets"]. A fixed set is a set of nodes
+// whose masked evaluations are always summed together. The sets argument lists the fixed sets of
+// each group in an audit record. If there are no fixed sets, nameSets removes the key from out.
 func nameSets(out map[string]any, sets [][]uint64, members func(group int) []string) {
 	var names [][]string
 	for i, within := range sets {
@@ -183,7 +185,7 @@ func readableFields(v reflect.Value) any {
 			}
 		}
 		return out
-	case reflect.Array: // a digest
+	case reflect.Array: // arrays in audit records are digests
 		b := make([]byte, v.Len())
 		reflect.Copy(reflect.ValueOf(b), v)
 		return hex.EncodeToString(b)

@@ -77,6 +77,8 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"key": fingerprint}, "%s is now a coordinator", join.Name); err != nil {
 		return err
 	}
-	_, err = f.Status(ctx) // saves the new coordinator's address in the context
+	// Request the status only for its side effect, which is to save the new coordinator's address
+	// in the context.
+	_, err = f.Status(ctx)
 	return err
 }

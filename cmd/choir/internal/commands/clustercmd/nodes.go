@@ -38,9 +38,10 @@ type nodeRow struct {
 	Labels  map[string]string `json:"labels"`
 	Key     string            `json:"key"`
 	Spent   uint32            `json:"spent"`
-	Epsilon float64           `json:"epsilon"` // total charged by all private jobs
-	// Periods lists the epsilon spent on rows by their days of arrival. NewRows is the epsilon that
-	// applies to new rows and to all days that Periods does not list.
+	Epsilon float64           `json:"epsilon"` // epsilon that the node has spent in all private jobs
+	// Privacy spending depends on the day on which a row reached the node. Periods lists the
+	// epsilon spent for ranges of such days. NewRows is the epsilon for all other days, and
+	// therefore also for new rows.
 	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 

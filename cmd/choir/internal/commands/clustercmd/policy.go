@@ -67,7 +67,8 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	if d.Epsilon != "" {
 		all["epsilon"], all["delta"] = json.Number(d.Epsilon), json.Number(d.Delta)
-		epsilon, _ := strconv.ParseFloat(d.Epsilon, 64) // c.decision has validated both values
+		// Parse errors can be ignored, because c.decision has already validated epsilon and delta.
+		epsilon, _ := strconv.ParseFloat(d.Epsilon, 64)
 		delta, _ := strconv.ParseFloat(d.Delta, 64)
 		view.WarnIfWeak(t.Err, epsilon, delta)
 	}
@@ -85,9 +86,10 @@ func (c *policyCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return c.PrintResult(t, t.Out, all, "%s", text)
 }
 
-// applyMaskFlags sets the secure aggregation requirement in the decision d. It starts from the
-// current requirement (old) and applies the flags. If secure aggregation is optional and stays
-// optional, it leaves the decision unchanged, because older coordinators cannot read those fields.
+// applyMaskFlags sets the secure aggregation requirement in the officer's decision d. It starts
+// from the current requirement (old) and applies the command's flags. If secure aggregation is
+// optional both before and after, d is left unchanged, because older coordinators cannot read a
+// decision with secure aggregation fields.
 func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error {
 	hadMasks := old != audit.Masks{}
 	switch {
@@ -111,7 +113,8 @@ func (c *policyCommand) applyMaskFlags(d *audit.Decision, old audit.Masks) error
 	return nil
 }
 
-// decision returns a decision that holds the current policy, as modified by the flags.
+// decision returns an unsigned officer's decision that sets the privacy policy. The new policy is
+// the current one (old) with the command's flags applied.
 func (c *policyCommand) decision(old *choirv1.Policy) (*audit.Decision, error) {
 	if c.Officer != "" && c.Officer != "required" && c.Officer != "optional" {
 		return nil, usererr.Usage(fmt.Sprintf("--officer is %q; expected required or optional",

@@ -109,7 +109,9 @@ func (c *restoreCommand) updateContext(cfg coordinator.Config, root *seal.Root) 
 	}
 	f, err := client.Open(dir)
 	if err != nil || f.Cluster != cfg.Cluster || slices.Contains(f.Addresses, cfg.Address) {
-		return nil // the context is unreadable, is for another federation, or already has the address
+		// Leave the context unchanged, because it is unreadable, belongs to another federation, or
+		// already lists the address.
+		return nil
 	}
 	return f.SaveAddresses(append(f.Addresses, cfg.Address))
 }

@@ -62,8 +62,9 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	list, err := f.Certificates(ctx)
 	switch done := bytes.Equal(f.RootCertificate.Raw, next.Certificate().Raw); {
 	case done:
-		// The rotation has already happened, so ignore the error from f.Certificates. The
-		// coordinators may reject this context's certificate, because the old root issued it.
+		// The new root key is already in use, so the rotation has happened earlier. An error from
+		// f.Certificates is ignored in this case, because the coordinators may now reject the
+		// user's certificate, which the old root key issued.
 		fmt.Fprintf(t.Err, "%s is already the federation's root key\n", c.New)
 	case err != nil:
 		return err
@@ -109,10 +110,14 @@ func (c *rotateRootCommand) rotateRoot(
 	}
 	_, err = f.Operators().RotateRoot(ctx, req)
 	if err != nil {
-		_, _ = f.Certificates(ctx) // a new handshake shows whether the rotation succeeded anyway
+		// The rotation may have succeeded despite the error. Connect again, because the TLS
+		// handshake updates f.RootCertificate if the root has changed.
+		_, _ = f.Certificates(ctx)
 	}
 	if bytes.Equal(f.RootCertificate.Raw, req.Root) {
-		return nil // a handshake presented the new root, so the rotation succeeded
+		// A coordinator presented the new root certificate in a TLS handshake, so the rotation
+		// succeeded.
+		return nil
 	}
 	if err != nil {
 		return usererr.WithHint(client.Explain(err),
@@ -146,7 +151,9 @@ func (c *rotateRootCommand) openNewRoot(t *cli.Terminal, f *client.Federation) (
 		return nil, err
 	}
 	if _, err := cli.ReadSecret("root key", c.RootKey); err != nil {
-		return nil, err // fail before creating a key that could not be used
+		// The rotation needs the current root key. If that key is unreadable, fail now instead of
+		// creating a new key that could not be used.
+		return nil, err
 	}
 	pass, err := flags.ReadPassphrase(t, true)
 	if err != nil {

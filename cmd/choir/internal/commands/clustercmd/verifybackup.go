@@ -43,7 +43,9 @@ func (c *verifyBackupCommand) Run(t *cli.Terminal) error {
 	}
 	meter.Finish()
 	if errors.Is(err, seal.ErrRecipient) {
-		return backupfile.WithHint(err) // restoreHint would name a flag that this command lacks
+		// Do not use restoreHint for this error, because its hint names a flag that verify-backup
+		// does not have.
+		return backupfile.WithHint(err)
 	} else if err != nil {
 		return restoreHint(fmt.Errorf("verify %s: %w", c.File, err))
 	}

@@ -39,8 +39,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if f.Role == seal.RoleOperator {
-		// For operators, request the status, because that saves new coordinator addresses in the
-		// context.
+		// If the user is an operator, request the status for its side effect, which is to save the
+		// coordinators' current addresses in the context.
 		if _, err := f.Status(ctx); err != nil {
 			return err
 		}

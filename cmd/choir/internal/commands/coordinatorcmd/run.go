@@ -63,7 +63,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		if deps.Listener, err = net.Listen("tcp", cmp.Or(cfg.Listen, cfg.Address)); err != nil {
 			return c.addHint(file, err)
 		}
-		defer deps.Listener.Close() // needed if we fail before replica.Run, which also closes it
+		// replica.Run closes the listener too, but this function may fail before it calls Run.
+		defer deps.Listener.Close()
 	}
 	switch {
 	case c.Bootstrap:

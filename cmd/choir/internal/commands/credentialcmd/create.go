@@ -234,7 +234,9 @@ func (c *createCommand) registerOfficer(
 			return nil
 		}
 	}
-	if root.Fingerprint() != f.Root { // f.Certificates may have just saved a new root
+	// The call to f.Certificates may have discovered a root rotation, so check that the given root
+	// key is still the current one.
+	if root.Fingerprint() != f.Root {
 		return usererr.WithHint(fmt.Errorf("%s contains root key %s, which has been replaced by %s",
 			c.RootKey,
 			root.Fingerprint(), f.Root), "pass the new root key to --root-key")

@@ -86,7 +86,8 @@ func (c *requestCommand) install(ctx context.Context, t *cli.Terminal) error {
 	defer cancel()
 	path := client.CertificatePath(c.Out)
 	for {
-		_, err := client.ReadPEM(path, "CERTIFICATE") // retry on any error: the file may be partly copied
+		// Retry after any error, because the certificate file may be missing or only partly copied.
+		_, err := client.ReadPEM(path, "CERTIFICATE")
 		if err == nil {
 			return (&installCommand{c.ContextFlag, c.OutputFlag, path, c.From}).Run(t)
 		}

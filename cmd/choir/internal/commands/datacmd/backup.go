@@ -53,7 +53,9 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Successor != "" && err == nil:
 		_, err = localnode.Retire(ctx, t, b, c.Successor, c.Yes)
-	case c.Successor == "" && err != nil: // back up the rows even without the ledger
+	// The privacy ledger is unavailable. No successor node needs it, so back up the rows without
+	// it.
+	case c.Successor == "" && err != nil:
 		fmt.Fprintf(t.Err, "choir: warning: the backup does not include the privacy ledger: %v\n", err)
 		err = nil
 	}

@@ -34,7 +34,9 @@ func listData(
 	tables = slices.DeleteFunc(tables,
 		func(t store.Table) bool { return only != "" && t.Name != only })
 	if only != "" && len(tables) == 0 {
-		_, err := h.WithTable(only).List(ctx) // fails with an error that lists the existing tables
+		// The requested table does not exist. Call List only to get its error, which names the
+		// existing tables.
+		_, err := h.WithTable(only).List(ctx)
 		return nil, nil, tableimport.TableHint(err)
 	}
 	for _, table := range tables {
@@ -59,7 +61,9 @@ func listData(
 //   - No import, or more than one import, has the id.
 //   - The id is the fixed id of feedback rows, which every table may have.
 func tableOfImport(ctx context.Context, h localnode.Data, id string) string {
-	tables, imports, _ := listData(ctx, h, "") // the deletion that follows reports any error
+	// An error is ignored here, because the caller goes on to delete the import and reports any
+	// error then.
+	tables, imports, _ := listData(ctx, h, "")
 	imports = slices.DeleteFunc(imports, func(i tableImport) bool { return i.ID != id })
 	if len(tables) < 2 || len(imports) != 1 || id == node.FeedbackID {
 		return ""
@@ -99,7 +103,9 @@ func printData(
 	if out.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables})
 	}
-	from := 1 // omit the TABLE column if all imports belong to one table
+	// from is the index of the first column to print. Column 0 (TABLE) is omitted if all imports
+	// belong to one table.
+	from := 1
 	if len(imports) > 0 && imports[0].Table != imports[len(imports)-1].Table {
 		from = 0
 	}

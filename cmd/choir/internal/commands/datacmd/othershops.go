@@ -16,12 +16,13 @@ import (
 	"choir.example/node/store"
 )
 
-// checkOtherShops makes the user choose a shop if a customer id is ambiguous, because the same id
-// may belong to a different customer in each shop. It applies only in a choir up directory without
-// --node, where commands act on the first shop.
+// checkOtherShops prevents a command from acting on an ambiguous customer id. In a choir up
+// directory, a command without --node acts on the first shop, but the same id may belong to a
+// different customer in each shop. The check applies only in that situation, and does not modify
+// any data.
 //
-// It returns an error if another shop holds the id or cannot be searched. The error's hint repeats
-// the given command line with --node added. checkOtherShops does not modify any data.
+// It returns an error if another shop has data for the id or cannot be searched. The error's hint
+// repeats the given command line with --node added.
 func checkOtherShops(
 	ctx context.Context, t *cli.Terminal, flag localnode.Flag, id, command string,
 ) error {
@@ -32,7 +33,7 @@ func checkOtherShops(
 	first := shops[0]
 	own := searchShop(ctx, t, first.Flag, id)
 	var findings, commands []string
-	elsewhere := false // true if another shop definitely holds the id
+	elsewhere := false // true if a shop other than the first has data for the id
 	for _, shop := range shops[1:] {
 		switch found := searchShop(ctx, t, shop.Flag, id); {
 		case ctx.Err() != nil:
@@ -43,8 +44,9 @@ func checkOtherShops(
 		case found.err != nil:
 			findings = append(findings,
 				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
-		// Report rows without a customer id only if the first shop does not hold the id. Otherwise
-		// such rows probably belong to guest customers.
+		// This shop has rows without a customer id. Report them as possible matches only if the
+		// first shop has no data for the id. If the first shop does have such data, the rows
+		// probably belong to unrelated guest customers.
 		case found.ownerless && own.found == "":
 			findings = append(findings, fmt.Sprintf("shop %s has rows without a customer id, which may "+
 				"belong to this customer", shop.Name))
@@ -112,6 +114,7 @@ func hasNoRows(shop localnode.Flag) bool {
 	if err != nil {
 		return errors.Is(err, os.ErrNotExist)
 	}
-	left, _ := node.HasLeft(file.Dir) // any error is reported later, when the node is opened
+	// An error is ignored here, because it is reported later, when the node's data is opened.
+	left, _ := node.HasLeft(file.Dir)
 	return left != nil && left.Finished && !left.KeepRows
 }

@@ -58,9 +58,9 @@ func runOwnerQuery(
 	}{name, erases, o.Gaps(), o})
 }
 
-// printLimits prints which rows could not be searched, with a fix for each cause. If the customer
-// has a tombstone, it also prints which rows are blocked from imports. The shop argument is the
-// value of --node.
+// printLimits prints which rows could not be searched for a customer's id, with a fix for each
+// cause. If the customer has a tombstone, printLimits also prints which rows can no longer be
+// imported. The shop argument is the value of --node.
 func printLimits(w io.Writer, o *store.Owned, shop string) {
 	for _, gap := range o.Gaps() {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, shop))

@@ -59,7 +59,9 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			err = errors.Join(err, fmt.Errorf("repair table %s: %s", r.Table, r.Failed))
 		}
 	}
-	if len(all) > 0 && all[0].Blocked != "" { // Blocked has the same value for all tables
+	// Blocked describes damage outside the tables. It is the same in every table's result, so
+	// checking the first result is enough.
+	if len(all) > 0 && all[0].Blocked != "" {
 		err = errors.Join(err, fmt.Errorf("this damage cannot be repaired: %s", all[0].Blocked))
 	}
 	return err

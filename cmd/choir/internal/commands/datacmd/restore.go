@@ -70,7 +70,8 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return usererr.WithHint(err,
 			"the rows were restored, but their privacy budget counts as fully spent; to recover the "+
 				"unspent budget, run choir node succeed")
-	} else if err != nil { // the running node is an older version of choir
+	} else if err != nil {
+		// Only warn, because this call fails if the running node is an older version of choir.
 		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not have been restored: %v\n", err)
 	}
 	return c.print(ctx, t, h, spent)

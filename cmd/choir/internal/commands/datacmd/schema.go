@@ -102,8 +102,9 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			"set one with choir data schema FILE or choir data import --schema FILE")
 	}
 	noRows := func(func(schemas.Row)) error { return nil }
-	// Values that were removed from the schema leave placeholders, which should not be shown.
-	// Passing the schema twice makes ToShare drop those placeholders and nothing else.
+	// A stored schema has placeholders where category values were removed, and these should not be
+	// shown. When both of its schema arguments are the same, ToShare drops the placeholders and
+	// nothing else.
 	if schema, err = infer.ToShare(schema, schema, noRows); err != nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	for _, col := range schema.Columns {
 		if pixels && col.Name != schema.Label {
-			continue // skip the pixel columns
+			continue // The pixel columns were already summarised above, in a single row for the image.
 		}
 		tab.Add(col.Name, col.Kind, rowsfile.ColumnValues(&col),
 			map[bool]string{true: "yes", false: ""}[col.Required])
@@ -162,7 +163,8 @@ func shareableSchema(
 	return shared, nil
 }
 
-// countListedValues counts the categories and listed ids of a schema.
+// countListedValues returns the total number of category values and ids that the schema's columns
+// list.
 func countListedValues(s *schemas.Schema) (n int) {
 	for i := range s.Columns {
 		n += len(s.Columns[i].Categories)

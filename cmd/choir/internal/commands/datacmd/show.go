@@ -46,7 +46,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return errors.Join(o.Err(), elsewhere)
 	}
-	messages := cli.ShowNames(t.Out) // the rows go to t.Out, because they must stay verbatim
+	// The messages writer decodes encoded names for display. The customer's rows must be printed
+	// verbatim, so they are written directly to t.Out instead.
+	messages := cli.ShowNames(t.Out)
 	fmt.Fprintf(messages, "node %s holds %s of this customer\n", name, format.Count(o.Count(), "row"))
 	for _, table := range o.Tables {
 		err = errors.Join(err, printOwned(t.Out, "table", table))

@@ -153,9 +153,10 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	return err
 }
 
-// workDir returns the demo's working directory, which is either --keep or a temporary directory,
-// and the path of the HTML report. The cleanup function removes the temporary directory. Pass true
-// to it if the report was written and should be kept.
+// workDir returns the demo's working directory and the path of the HTML report. The directory is
+// the value of --keep, or else a temporary directory. The returned cleanup function removes a
+// temporary directory. Call cleanup(true) to keep the report, or cleanup(false) if no report was
+// written.
 func (c *Command) workDir() (dir, report string, cleanup func(made bool) error, err error) {
 	if c.Keep != "" {
 		if entries, err := os.ReadDir(c.Keep); err == nil && len(entries) > 0 {

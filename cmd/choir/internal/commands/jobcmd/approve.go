@@ -74,7 +74,8 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		newUpdateView(status.Update).printChanges(t.Err)
 	}
 	view.WarnIfWeak(t.Err, terms.Epsilon, terms.Delta)
-	// Do not require --yes without a terminal: scripts that predate this prompt do not pass it.
+	// Without a terminal, approve the job even if --yes is missing. Scripts that were written
+	// before this prompt was added do not pass --yes.
 	if err := cli.Confirm(t, c.Yes || !cli.IsTerminal(os.Stdin), "sign these terms?"); err != nil {
 		return err
 	}
@@ -86,9 +87,9 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"approved job %s", c.Name)
 }
 
-// limits returns the limits of the approval: its end date, and how many of the rounds added by
-// operators it covers. It returns no limits if the coordinators' protocol version does not support
-// them.
+// limits returns the limits of an officer's approval. There are two: the date on which the approval
+// expires, and the number of extra rounds (added by operators) that it covers. The result has no
+// limits if the coordinators' protocol version does not support them.
 func (c *approveCommand) limits(
 	terms *oversight.Terms, protocolVersion uint32, now time.Time,
 ) (audit.Limits, error) {

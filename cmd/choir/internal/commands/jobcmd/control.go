@@ -30,7 +30,8 @@ func (c jobNameFlags) control(
 	}
 	reply, err := f.Operators().ControlJob(ctx,
 		&choirv1.ControlJobRequest{Name: c.Name, Action: action, Rounds: rounds})
-	// An error that ends with the text of ErrState gives no reason other than the job's state.
+	// If the error ends with the generic text of ErrState, it reports only that the job's state
+	// does not allow the action. Add a hint that tells the user what to try.
 	if err != nil && strings.HasSuffix(err.Error(), state.ErrState.Error()) {
 		return usererr.WithHint(client.Explain(err), fmt.Sprintf("run choir job show %s to see why; "+
 			"use choir job resume for a paused job, and choir job continue for a job that has ended",

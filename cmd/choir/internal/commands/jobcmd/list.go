@@ -24,7 +24,9 @@ type jobRow struct {
 	Round   uint64 `json:"round"`
 	Release uint64 `json:"release"`
 
-	Usage *timing.Usage `json:"usage,omitempty"` // for the current or last run, if measured
+	// Usage is the duration and network traffic of the job's current or last run. It is nil if they
+	// were not measured.
+	Usage *timing.Usage `json:"usage,omitempty"`
 }
 
 // Run lists jobs.

@@ -12,15 +12,18 @@ import (
 type maxShareView struct {
 	Node  string  `json:"node"`
 	Share float64 `json:"share"`
-	Round uint64  `json:"round"` // the last round with that share
-	// Unknown is true if the node's share cannot be determined, because the node has at least
-	// weight_cap rows and the cap did not apply to that sum. Share is then 1.
+	Round uint64  `json:"round"` // the last round in which the node had this share
+	// Unknown is true if the node's share of the masked sum cannot be determined. This happens when
+	// the node has at least weight_cap rows and the sum is of a kind that weight_cap does not
+	// limit. Share is 1 in that case.
 	Unknown bool `json:"unknown,omitempty"`
-	Left    bool `json:"left,omitempty"` // the node left that round and is not in its sum
+	// Left is true if the node dropped out of the round, so that the sum does not include its
+	// update.
+	Left bool `json:"left,omitempty"`
 }
 
-// newMaxShareView finds the largest share in a job's rounds. It returns nil if no group reports a
-// share.
+// newMaxShareView finds the node with the largest share of a masked sum in any of a job's rounds.
+// It returns nil if the rounds report no shares.
 func newMaxShareView(s *choirv1.JobStatus) (v *maxShareView) {
 	for _, r := range s.Rounds {
 		for _, g := range r.Masking.GetGroups() {

@@ -20,9 +20,9 @@ type tracker struct {
 	cluster string
 	root    string // root fingerprint; distinguishes federations with the same name
 
-	run    *mlflow.Run // nil before the first status
+	run    *mlflow.Run // nil until the first job status is reported
 	round  uint64      // the last round that was reported
-	model  []byte      // digest of that round's model
+	model  []byte      // digest of the model of the last reported round
 	status mlflow.Status
 	// released identifies the last release that was reported, by the blob id of its first variant.
 	released []byte
@@ -37,7 +37,9 @@ func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.stderr)
 	}
 	if plan := newPlanView(s); plan != nil {
-		plan.LastRound = plan.Rounds // LastRound varies, but logged settings must stay constant
+		// The settings logged to MLflow must not change during an MLflow run, but LastRound can
+		// change. Log the configured number of rounds in its place.
+		plan.LastRound = plan.Rounds
 		t.run.Settings(plan)
 	}
 	t.reportRounds(s.Rounds)

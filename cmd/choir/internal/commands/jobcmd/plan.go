@@ -35,8 +35,9 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
 	}
-	// Name the codec and the exact histograms explicitly. If these settings were copied to a job
-	// file without them, the new job would default to compression and coarse histograms.
+	// The job's status omits two settings when they mean "no compression" and "exact histograms".
+	// Show them explicitly, because users may copy this output to a job file, where omitted
+	// settings default to compression and coarse histograms.
 	p.Compression.Codec = cmp.Or(p.Compression.Codec, job.NoCodec)
 	job.SetExactHistograms(&p.Settings)
 	if s.ReleasesBest {
@@ -83,7 +84,8 @@ func (w *termsCache) addTo(ctx context.Context, s *choirv1.JobStatus) {
 	if w.cached == nil || w.cached.LastRound != s.LastRound ||
 		!bytes.Equal(w.cached.Algorithm, s.Algorithm) {
 		got, err := w.fetch(ctx)
-		if err == nil { // after an error, the next call retries
+		// A failed fetch leaves the cache unchanged, so the next call to addTo tries again.
+		if err == nil {
 			w.cached = got
 		}
 	}

@@ -12,14 +12,20 @@ import (
 
 // runView describes the current or last run of a recurring job, and when the next run starts.
 type runView struct {
-	Train      *windowView `json:"train,omitempty"` // nil means all rows
-	Validation *windowView `json:"judge,omitempty"` // nil means all validation rows
-	// FromScratch is true if the run starts with new statistics and a new model.
+	// Train is the window of recent rows that the run trains on. It is nil if the run trains on all
+	// rows.
+	Train *windowView `json:"train,omitempty"`
+	// Validation is the window of recent rows that the run is validated on. It is nil if the run
+	// uses all validation rows.
+	Validation *windowView `json:"judge,omitempty"`
+	// FromScratch is true if the run recomputes the column statistics and trains a new model
+	// instead of continuing from the previous one.
 	FromScratch bool `json:"anew,omitempty"`
-	// Trial is true if the run is a trial, which directly follows another run.
+	// Trial is true if the run is a trial: an extra run that directly follows another run, to test
+	// a different range of rows or new column statistics.
 	Trial bool `json:"trial,omitempty"`
-	// Lost is true if the run was a trial and the job did not adopt the windows of rows that the
-	// trial tested.
+	// Lost is true if the run was a trial that did not succeed. The job then does not adopt the
+	// ranges of rows that the trial tested.
 	Lost bool   `json:"lost,omitempty"`
 	Why  string `json:"why,omitempty"`
 	// Rows is the number of rows in the Train window, summed over all nodes. It is set once the run
@@ -48,7 +54,8 @@ func newRunView(s *choirv1.JobStatus) *runView {
 	if p.Why != review.Due {
 		v.Why = p.Why
 	}
-	if s.NextRunMs > 0 && s.FailedRuns == 0 { // Review is current only after a successful run
+	// s.Review describes the latest run only if that run has ended and succeeded.
+	if s.NextRunMs > 0 && s.FailedRuns == 0 {
 		v.Rows = s.Review.GetWindowRows()
 	}
 	if s.NextRunMs > 0 {
@@ -67,9 +74,9 @@ func newWindowView(w review.Window) *windowView {
 	return &windowView{float64(w.Newest) / review.WholePPM, time.UnixMilli(w.At).UTC()}
 }
 
-// text describes the window by its number of rows. Pass 0 if that number is unknown. Printing the
-// Share field would be misleading, because the window has grown since it was chosen, and nodes
-// widen a window that is too small.
+// text describes a window of recent rows for the user, given the number of rows in it. Pass 0 if
+// that number is unknown. The text omits the Share field, which would be misleading: the window has
+// grown since it was chosen, and nodes widen a window that is too small.
 func (w *windowView) text(rows int64) string {
 	switch {
 	case w == nil:

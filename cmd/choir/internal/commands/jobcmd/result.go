@@ -13,8 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// endText returns lines that explain how training ended. It adds a line about early stopping unless
-// the job sets min_gain, in which case the coordinator's notes already give the reason.
+// endText returns lines that explain how training ended. If training stopped early, the first line
+// reports that. This line is omitted for a job that sets min_gain, because the coordinator's notes
+// already give the reason.
 func (v *jobView) endText() []string {
 	if v.EarlyRound == 0 || v.Plan != nil && v.Plan.StopEarly.MinGain > 0 {
 		return v.Notes

@@ -70,7 +70,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		parenthesized(v.Reason), v.releaseText())
 	if v.Terms != nil {
 		fmt.Fprint(t.Out, v.Terms)
-	} else if s.Terms != "" { // older coordinators send only a summary, or nothing
+	} else if s.Terms != "" { // older coordinators send at most a text summary of the terms
 		fmt.Fprintln(t.Out, s.Terms)
 	}
 	if v.ApprovedBy != "" {
@@ -112,8 +112,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return v.printRounds(t.Out)
 }
 
-// termsOf returns a job's terms. It returns nil if the coordinator is too old to send their audit
-// records.
+// termsOf reconstructs a job's terms from the audit records in the job's status. It returns nil if
+// the coordinator is too old to send those records.
 func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 	records, err := (&audit.Bundle{Records: s.TermRecords}).Decoded()
 	if err != nil {

@@ -105,7 +105,8 @@ func (c *updateCommand) addSchemaHint(err error) error {
 		fmt.Sprintf("run choir job update %s JOBFILE --schema %s", c.Name, c.File))
 }
 
-// updateView is a job's pending update.
+// updateView describes a change to a job, made with choir job update, that has not taken effect
+// yet.
 type updateView struct {
 	Pending     bool         `json:"pending"`
 	Changes     []changeView `json:"changes"`

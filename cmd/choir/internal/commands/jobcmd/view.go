@@ -40,33 +40,46 @@ type jobView struct {
 	// model the nodes serve.
 	ReleaseRecalled bool `json:"release_recalled,omitempty"`
 
-	Terms *oversight.Terms `json:"terms,omitempty"` // nil with older coordinators
+	// Terms holds the job's privacy-related settings. It is nil if the coordinator is too old to
+	// send them.
+	Terms *oversight.Terms `json:"terms,omitempty"`
 
-	Purpose    string  `json:"purpose,omitempty"`
-	ApprovedBy string  `json:"approved_by,omitempty"`
-	Epsilon    float64 `json:"epsilon,omitempty"` // the maximum that any node has spent in this job
+	Purpose    string `json:"purpose,omitempty"`
+	ApprovedBy string `json:"approved_by,omitempty"`
+	// Epsilon is the largest epsilon that any node has spent in this job.
+	Epsilon float64 `json:"epsilon,omitempty"`
 	// HonestPeers is set for jobs in which the nodes each add a share of the privacy noise. It is
 	// the epsilon that holds if the other nodes are honest.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 
-	Plan   *planView   `json:"plan,omitempty"`   // nil with older coordinators
-	Update *updateView `json:"update,omitempty"` // nil unless an update is pending
-	Notes  []string    `json:"notes,omitempty"`  // how training ended, and suggested next steps
+	// Plan holds the job's training settings. It is nil if the coordinator is too old to send them.
+	Plan *planView `json:"plan,omitempty"`
+	// Update describes a pending change from choir job update. It is nil if no change is pending.
+	Update *updateView `json:"update,omitempty"`
+	Notes  []string    `json:"notes,omitempty"` // how training ended, and suggested next steps
 
 	Run *runView `json:"run,omitempty"` // set only for recurring jobs
 	// Fit describes the nodes' rows that do not fit the schema, and is nil if all rows fit. Notes
 	// describes the same mismatch in words.
 	Fit *schemafit.Job `json:"fit,omitempty"`
 
-	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"` // sent only to operators
+	// TrainerFailures holds the output of external trainers that failed on nodes. The coordinators
+	// send it only to operators.
+	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"`
 
-	Share *maxShareView `json:"largest_share,omitempty"` // set only for masked jobs
+	// Share describes the node with the largest share of a masked sum. It is set only for masked
+	// jobs.
+	Share *maxShareView `json:"largest_share,omitempty"`
 
 	// Variants lists the variants of the job's last release, including withheld ones.
 	Variants []view.Variant `json:"variants,omitempty"`
 
-	Usage      *timing.Usage `json:"usage,omitempty"`       // for the current or last run, if measured
-	TotalUsage *timing.Usage `json:"total_usage,omitempty"` // set if the job has had several runs
+	// Usage is the duration and network traffic of the job's current or last run. It is nil if they
+	// were not measured.
+	Usage *timing.Usage `json:"usage,omitempty"`
+	// TotalUsage is the duration and network traffic of all measured runs. It is set only if there
+	// were several.
+	TotalUsage *timing.Usage `json:"total_usage,omitempty"`
 
 	why *reasons.Reason // structured form of Reason, including its code
 }

@@ -64,7 +64,9 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: c.Name, Last: 1})
 	}}
 	last, err := watchJob(ctx, f, c.Name, func(s *choirv1.JobStatus) error {
-		if server != nil { // only MLflow needs the terms, to log the number of rounds
+		// Fetch the job terms only if an MLflow server is configured. They are needed only to log
+		// the configured number of rounds there.
+		if server != nil {
 			terms.addTo(ctx, s)
 		}
 		track.reportStatus(s)
@@ -108,7 +110,7 @@ type watcher struct {
 	out               io.Writer
 	state             string // last printed state
 	printed           map[[2]uint64]bool
-	excluded          map[excludedNode]bool // exclusions that have already been printed
+	excluded          map[excludedNode]bool // excluded nodes that were already reported
 	stragglerLines    []string              // last printed lines about slow nodes
 	stragglersPrinted time.Time
 	warned            bool   // whether a quantisationWarning has been printed
@@ -159,7 +161,9 @@ func (w *watcher) print(v jobView) error {
 		}
 	}
 	if slices.Contains([]string{"finished", "failed", "stopped"}, v.State) {
-		return nil // WatchCommand.Run prints the final state
+		// The job has ended. Its final state is not printed here, because WatchCommand.Run prints
+		// it.
+		return nil
 	}
 	if w.state != "" && v.Release > w.release {
 		if _, err := fmt.Fprintf(w.out, "%s: published release %d\n", v.Name, v.Release); err != nil {
@@ -186,8 +190,9 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// clippedShareThreshold is the fraction of clipped coordinates from which clipping harms the model,
-// and choir job watch warns. It is small because clipping affects the largest coordinates.
+// clippedShareThreshold is the level at which choir job watch warns about clipping. It is a
+// fraction of the updates' coordinates that quantisation clipped in a round. Even such a small
+// fraction harms the model, because the clipped coordinates are the largest ones.
 const clippedShareThreshold = .001
 
 // quantisationWarning returns a warning if quantisation degraded the round's updates, and ""

@@ -14,7 +14,7 @@ import (
 // compared with the previous release.
 type canaryView struct {
 	Percent   uint32       `json:"percent"` // share of the nodes that get the canary
-	After     uint64       `json:"after"`   // release that the other nodes keep
+	After     uint64       `json:"after"`   // release that the nodes without the canary keep serving
 	Own       *servingView `json:"own,omitempty"`
 	Before    *servingView `json:"before,omitempty"`
 	Objection string       `json:"objection,omitempty"` // why promoting the canary requires --force

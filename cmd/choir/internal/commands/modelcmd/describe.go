@@ -80,7 +80,8 @@ func (c *describeCommand) encoders() (all []encoderView, _ error) {
 		return nil, nil
 	}
 	var files encoderloader.Files
-	m, err := modelfile.ReadWith(c.Spec, &files, io.Discard) // Run has already printed any warnings
+	// Discard warnings about the model file, because Run has already printed them.
+	m, err := modelfile.ReadWith(c.Spec, &files, io.Discard)
 	if err != nil {
 		return nil, err
 	}

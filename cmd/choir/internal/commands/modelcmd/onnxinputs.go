@@ -15,7 +15,9 @@ import (
 func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 	s := m.Schema
 	if s == nil || s.Image != nil || m.External != nil && m.External.Graph != nil {
-		return nil // the graph has one input, not one for each column
+		// In these cases, the ONNX graph has a single input instead of one input per column, so the
+		// warnings about columns do not apply.
+		return nil
 	}
 	var booleans, texts, imprecise []string
 	for _, c := range s.Columns {

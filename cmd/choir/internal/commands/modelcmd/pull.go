@@ -65,13 +65,15 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return err
 }
 
-// withEncoders takes the bytes of a model file (head) and returns them with the text encoders of
-// the model's schema embedded.
+// withEncoders downloads the text encoders that a model uses, and returns the model file with those
+// encoders embedded. The head argument holds the bytes of the model file without encoders.
 func withEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, head []byte,
 ) ([]byte, error) {
 	m, unknown := model.DecodeAny(head)
-	if unknown != nil { // keep the file as it is; a newer choir may be able to read it
+	// If the model cannot be decoded, return the file unchanged, because a newer version of choir
+	// may be able to read it.
+	if unknown != nil {
 		return head, nil
 	}
 	var files encoderloader.Files
@@ -110,5 +112,7 @@ func defaultVariant(r *choirv1.Release) string {
 			return name
 		}
 	}
-	return model.VariantFloat32 // nothing is published; fetching float32 reports why
+	// No variant is published. Return float32 anyway, because the attempt to download it fails with
+	// an error that explains why.
+	return model.VariantFloat32
 }

@@ -28,7 +28,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// defaultImportPrune is the share of an imported model's weights that pruned-int8 drops.
+// defaultImportPrune is the default percentage of weights that are removed to build the pruned-int8
+// variant of an imported model.
 const defaultImportPrune cli.Percent = 50
 
 // pushCommand is `choir model push`.
@@ -167,8 +168,10 @@ func (c *pushCommand) sendEncoders(
 	}, t.Err)
 }
 
-// printParityNote prints a note if --answers was used and the release has an int8 variant. The
-// check against the original model's predictions covers only float32, but nodes serve int8.
+// printParityNote warns that the nodes' predictions may differ slightly from those of the original,
+// imported model. The --answers flag checks only the float32 variant against the original's
+// predictions, but nodes serve the int8 variant by default. The note is printed only if --answers
+// was used and an int8 variant is published.
 func (c *pushCommand) printParityNote(w io.Writer, r *choirv1.Release) {
 	for _, v := range r.Variants {
 		if c.Answers != "" && v.Published && v.Name == model.VariantInt8 {

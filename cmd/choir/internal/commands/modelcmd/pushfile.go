@@ -18,8 +18,8 @@ func (c *pushCommand) source() modelfile.Source {
 		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}
 }
 
-// loadImported reads a model from another program, such as an ONNX file. It also reads any model
-// file for which the user passed --schema, --answers or --codes.
+// loadImported reads a model that another program created, such as an ONNX file. It is also used
+// for any other model file if the user passed --schema, --answers or --codes.
 func (c *pushCommand) loadImported(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
 		return nil, usererr.Usage("--like applies only to a .safetensors file; use --schema for an "+
@@ -102,7 +102,9 @@ func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model
 	if err != nil {
 		return nil, err
 	}
-	cfg.Student.SkipInt8 = true // the coordinators build the int8 variant
+	// Do not build the student's int8 variant here, because the coordinators build it after the
+	// push.
+	cfg.Student.SkipInt8 = true
 	host := compressHost{stages, &c.encoders, t}
 	plan, err := modelcompress.NewPlan(ctx, cfg, host, host)
 	if err != nil {

@@ -106,9 +106,10 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// issueOrders submits the recall order o, unless the due argument is false. If --reason is given,
-// it also recalls the release's copies (releases with the same weights). Each copy needs its own
-// order, because nodes identify models only by their files.
+// issueOrders submits the recall orders for a release. It submits the release's own order (o) only
+// if the due argument is true. If --reason is given, it also recalls the release's copies (releases
+// with the same weights). Each copy needs its own order, because nodes identify models only by
+// their files.
 //
 // A new copy may be released concurrently, so issueOrders rereads the audit log until all copies
 // are recalled. It returns the last log that it read.
@@ -179,7 +180,9 @@ func findRecall(
 	list, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderRecall})
 	asked, revoked := uint32(0), map[string]bool{}
 	for _, s := range list.GetOrders() {
-		record, _ := audit.Decode(s.Record) // a newer version of choir may send unknown records
+		// Records that cannot be decoded are skipped, because a coordinator with a newer version of
+		// choir may send unknown kinds.
+		record, _ := audit.Decode(s.Record)
 		o, ok := record.(*audit.Order)
 		recalls := func(r *audit.Order) bool { return ok && o.Recalls(r.Model, r.Version, r.Blobs...) }
 		if !recalls(release) && !slices.ContainsFunc(copies, recalls) {
@@ -211,7 +214,7 @@ type recallLog struct {
 	records []audit.Record
 	orders  audit.Orders
 	lost    bool  // the release is missing from the log
-	err     error // error from reading the log; it must not block a recall
+	err     error // error from reading the log; the recall continues despite it
 }
 
 func readRecallLog(
@@ -240,7 +243,10 @@ func (l *recallLog) copies() (all []*audit.Order) {
 func (l *recallLog) addPendingCopies(orders []*audit.Order, reason string) []*audit.Order {
 	isWeights := func(r audit.Record) bool { return r.Kind() == audit.KindWeights }
 	if !slices.ContainsFunc(l.records, isWeights) {
-		return orders // before protocol version 4, copies share a file and an order
+		// The log has no digests of model weights, which are recorded only from protocol version 4
+		// on. In such a log, copies are releases that share a file, so the release's own order
+		// already covers them.
+		return orders
 	}
 	named := l.orders.RecalledBlobs()
 	name := func(o *audit.Order) {

@@ -39,10 +39,15 @@ type descendantView struct {
 	Job           string `json:"job"`
 	ParentModel   string `json:"parent_model"`
 	ParentVersion uint64 `json:"parent_version"`
-	Same          bool   `json:"same_model"` // has the same weights as its parent
-	Recalled      bool   `json:"recalled"`
-	Copy          bool   `json:"copy"` // same weights as the recalled release or a copy of it
-	// Round is set if the release was derived from an intermediate round of its parent's job.
+	// Same is true if the release has the same weights as its parent release.
+	Same     bool `json:"same_model"`
+	Recalled bool `json:"recalled"`
+	// Copy is true if the release is a copy of the recalled release, or a copy of such a copy. Two
+	// releases are copies if they have a variant with the same weights.
+	Copy bool `json:"copy"`
+	// Round is normally 0. It is set if the release derives not from the parent release itself, but
+	// from an intermediate model of the training that produced the parent. It is the round that
+	// produced this intermediate model.
 	Round uint64 `json:"parent_round,omitempty"`
 }
 
@@ -66,7 +71,8 @@ type recallResult struct {
 	*recallView
 	// Serves is the release that nodes now get, or 0 if there is none.
 	Serves uint64 `json:"serves"`
-	// set if Serves is a rollback to this release
+	// ServesFrom is set if the release in Serves was created by a rollback. It is the earlier
+	// release whose model the rollback restored.
 	ServesFrom  uint64           `json:"serves_from,omitempty"`
 	Descendants []descendantView `json:"descendants"`
 	Uncertain   []uncertainView  `json:"doubtful"`

@@ -17,14 +17,18 @@ import (
 
 // releaseView is the JSON representation of a release.
 type releaseView struct {
-	Model    string         `json:"model"`
-	Version  uint64         `json:"version"`
-	Job      string         `json:"job"`
-	Round    uint64         `json:"round"`
-	Deleted  bool           `json:"deleted,omitempty"` // the files were deleted, but not the record
-	Recalled bool           `json:"recalled,omitempty"`
-	Recall   *recallView    `json:"recall,omitempty"` // only in model show
-	From     uint64         `json:"from,omitempty"`   // earlier release whose model this one restores
+	Model   string `json:"model"`
+	Version uint64 `json:"version"`
+	Job     string `json:"job"`
+	Round   uint64 `json:"round"`
+	// Deleted is true if the release's model files were deleted. The release itself stays listed.
+	Deleted  bool `json:"deleted,omitempty"`
+	Recalled bool `json:"recalled,omitempty"`
+	// Recall describes the recall of this release. Only choir model show sets it.
+	Recall *recallView `json:"recall,omitempty"`
+	// From is set if this release was created by a rollback. It is the earlier release whose model
+	// was restored.
+	From     uint64         `json:"from,omitempty"`
 	By       string         `json:"by,omitempty"`     // operator who ordered the rollback
 	Canary   *canaryView    `json:"canary,omitempty"` // nil if all nodes get the release
 	Variants []view.Variant `json:"variants"`

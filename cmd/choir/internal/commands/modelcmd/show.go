@@ -77,7 +77,8 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 			}
 		}
 		var nodes any = int64(x.Metrics.Nodes)
-		if x.Metrics.Nodes == 0 { // evaluated by a coordinator, not by nodes
+		// A node count of 0 means that a coordinator evaluated the variant, so show a dash.
+		if x.Metrics.Nodes == 0 {
 			nodes = "-"
 		}
 		tab.Add(x.Name, x.Bytes, metricfmt.Text(x.Metrics.First()), published, x.Digest, nodes,

@@ -51,18 +51,23 @@ func (f *StudentFlags) check(file string) error {
 	return nil
 }
 
-// applyToPush copies the flags into p, whose Model must already be set. For a model that was
-// imported from another program, it requests a student by default, even without --public.
+// applyToPush copies the distillation flags into p, which describes the model to push. p.Model must
+// already be set. For a model that was imported from another program, a student is requested by
+// default, even without --public.
 func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error) {
 	switch {
-	case f.TeacherOutputs != "": // the pushed model is already the student
+	// With --teacher-outputs, the pushed model is itself a student, so no further student is
+	// requested.
+	case f.TeacherOutputs != "":
 		if p.Validation != "" && (f.Public == "" || jobfile.SameFile(f.Public, p.Validation)) {
 			fmt.Fprintln(p.Stderr, "the release's metrics will be unreliable, because the student was "+
 				"trained on most of the validation rows; rely on the metrics above instead")
 		}
 		return nil
 	case f.Student == noStudent && compress.Synthesises(p.Model.Schema):
-		p.Student.Name = jobspec.NoStudent // do not train a student on synthetic rows
+		// For this schema, the coordinators could train a student on synthetic rows. The user
+		// passed --student none, so disable that explicitly.
+		p.Student.Name = jobspec.NoStudent
 		return nil
 	}
 	p.Public = f.Public

@@ -30,7 +30,8 @@ choir data backup --successor does the same, and includes the final ledger in a 
 Example: choir node retire --successor n2 n1.final`
 }
 
-// Run writes the final ledger.
+// Run retires the node from private jobs, and writes its final privacy ledger to a file for the
+// node that replaces it.
 func (c *retireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := cli.CheckOverwrite(c.File, c.Force); err != nil {
 		return err

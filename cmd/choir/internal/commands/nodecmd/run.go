@@ -48,7 +48,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		return err
 	}
 	log = log.With("node", file.Name)
-	if err := tunnel.Check(); err != nil { // not fatal: predictions work without the proxy
+	// An unusable proxy is only logged, because the node can still serve predictions without it.
+	if err := tunnel.Check(); err != nil {
 		log.Error("the proxy cannot be used", "error", err)
 	}
 	cfg := file.Config()
@@ -84,9 +85,9 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	return nil
 }
 
-// notEnrolledHint adds a hint to a "not enrolled" error. If --join-file was given but cannot be
-// read, it returns the read error instead. Enrol does not report a missing token file if the node
-// appears to be enrolled.
+// notEnrolledHint adds a hint to a "not enrolled" error. If the token file given by --join-file
+// cannot be read, it returns that read error instead. The user may not have seen the read error
+// yet, because Enrol ignores a missing token file when the node appears to be enrolled.
 func (c *runCommand) notEnrolledHint(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
 		return missing

@@ -195,8 +195,8 @@ func printMasks(out io.Writer, s *node.Status) {
 	printShares(out, s.Sent)
 }
 
-// printShares prints a warning for each job in which the node's last update could make up most of
-// the masked sum.
+// printShares warns about jobs in which secure aggregation hides little of this node's update.
+// These are the jobs in which the node's last update could make up most of the masked sum.
 func printShares(out io.Writer, sent []node.Sent) {
 	last := map[string]float64{}
 	for _, x := range sent {
@@ -287,7 +287,7 @@ func printLocalEvaluations(t *cli.Terminal, all []node.LocalEvaluation) {
 }
 
 // printSpent prints the epsilon that the node has spent in private jobs. It also lists the jobs and
-// queries to which that guarantee does not apply.
+// queries that this epsilon does not cover.
 func printSpent(t *cli.Terminal, p *node.Spent) {
 	if p.Standing != nil && slices.ContainsFunc(p.Standing.Holds, isLost) {
 		fmt.Fprint(t.Out, "has spent an unknown epsilon")

@@ -30,7 +30,7 @@ A node that has lost its own ledger can also use --trust-log, and does not need 
 Example: choir node succeed --final-ledger n1.final`
 }
 
-// Run takes over the old node's privacy spending.
+// Run makes this node take over the privacy spending of the node that it replaces.
 func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !c.Given() {
 		return usererr.Usage("no record of the old node's privacy spending was given",

@@ -38,8 +38,8 @@ const (
 	maxBadRowsShown = 20        // maximum number of bad rows listed on standard error
 )
 
-// batcher splits an input file into batches. The file reader passes rows that fail validation to
-// its Take method.
+// batcher splits the rows of an input file into batches for prediction. It also collects the rows
+// that fail validation, which the file reader passes to the Take method.
 type batcher struct {
 	t          *cli.Terminal
 	path       string
@@ -55,7 +55,7 @@ type batcher struct {
 	next          batch
 	rows, badRows int
 	firstBad      error
-	pending       []unknownValue // unknown values in the current row
+	pending       []unknownValue // values in the current row that are unknown to the model
 	unknownValues []unknownValue // the first unknown value of each column
 }
 
@@ -141,7 +141,8 @@ func (b *batcher) Take(bad *validate.BadRow) error {
 	return b.add(strings.Join(reasons, "; "))
 }
 
-// add appends the current row to the next batch, and sends the batch if it is full.
+// add appends the current row to the next batch, and sends the batch if it is full. The reason
+// argument is the row's validation error, or "" for a valid row.
 func (b *batcher) add(reason string) error {
 	n, from := &b.next, len(b.next.cells)
 	n.cells = append(n.cells, b.file.Cells...)

@@ -65,7 +65,8 @@ func readHead(path string) []byte {
 		return nil
 	}
 	defer file.Close()
-	head, _ := io.ReadAll(io.LimitReader(file, 4)) // any error is reported when the file is read
+	// A read error is ignored here, because it is reported later, when the whole file is read.
+	head, _ := io.ReadAll(io.LimitReader(file, 4))
 	return head
 }
 
@@ -151,9 +152,10 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 	return s, nil
 }
 
-// rememberedDialect returns the format options of previously imported files. It never returns the
-// zero value. The reader would take that to mean a table without imports, and would then reject
-// even an unambiguous decimal comma.
+// rememberedDialect returns the format options with which to read a data file, based on the options
+// of the files that were imported earlier. It never returns the zero value, because the file reader
+// takes that to mean that the table has no imports. The reader would then reject decimal commas,
+// even unambiguous ones.
 func rememberedDialect(remembered *dialects.Dialect) *dialects.Dialect {
 	d := *cmp.Or(remembered, &dialects.Dialect{ArrowZones: true})
 	if d == (dialects.Dialect{}) {
@@ -230,13 +232,14 @@ func rowsHint(err error, s *schemas.Schema) string {
 
 // predictionWriter scores batches and writes the rows with their predictions.
 type predictionWriter struct {
-	w         io.Writer
-	scorer    *scorer
-	asJSON    bool
-	buffering bool // whether to delay the first write; see maxBufferedBytes
+	w      io.Writer
+	scorer *scorer
+	asJSON bool
+	// buffering is true if the first write is delayed until maxBufferedBytes of output are pending.
+	buffering bool
 
 	format         predictionfile.Format
-	last           batch               // layout of the last batch, without its rows
+	last           batch               // the last batch, with only its file format (layout) kept
 	predictions    scoring.Predictions // predictions for the last batch
 	pending        []byte              // output not yet written
 	pendingRows    int                 // number of rows in the pending output

@@ -41,7 +41,7 @@ Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 // ChooseNode selects the node that receives the feedback, using the shop's name if the KEY=VALUE
 // inputs contain one.
 func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error {
-	if c.URL != "" { // --url already identifies the node
+	if c.URL != "" { // --url already identifies the node, so the inputs do not have to name a shop.
 		return c.ChooseNodeBy(t, c.Values)
 	}
 	return c.RequireNodeBy(t, c.Values)
@@ -58,12 +58,15 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	var taken node.FeedbackTaken
-	for _, name := range names { // only the model that made the prediction has it cached
+	// Try each model in turn, because only the model that made the prediction recognises the
+	// prediction's id.
+	for _, name := range names {
 		if err = c.send(ctx, s, name, &taken); !errors.Is(err, node.ErrUnknownPrediction) {
 			break
 		}
 	}
-	// The node's response contains only the text of the error.
+	// Detect an invalid boolean outcome by its message, because the node's response contains only
+	// the text of the error.
 	if err != nil && strings.Contains(err.Error(), schemas.Quoted(c.Outcome)+" is not true or false") {
 		return usererr.WithHint(err, "give the outcome as true or false, even if your data files "+
 			"use other words for it")

@@ -72,7 +72,9 @@ func (s *predictionClient) inputs(
 	// The model also lists an input that combines all features in one tensor. Drop it, and keep
 	// only the inputs for single columns.
 	columns := slices.DeleteFunc(meta.Inputs, func(in tensorView) bool { return len(in.Shape) > 1 })
-	var further []string // the table's key and owner columns, used for feedback
+	// further lists the table's key and owner columns, which are accepted as extra inputs for use
+	// in feedback.
+	var further []string
 	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Identity, "[]")), &further); err != nil {
 		return a, fmt.Errorf("decode the key columns of the model's table: %w", err)
 	}
@@ -90,7 +92,8 @@ func (s *predictionClient) inputs(
 		return a, fmt.Errorf("decode the model's ignored columns: %w", err)
 	}
 	for i := range columns {
-		if columns[i].Name == meta.Properties.Time { // the value may be a date string
+		// Send the time column as text, because the user may give its value as a date.
+		if columns[i].Name == meta.Properties.Time {
 			columns[i].Datatype = "BYTES"
 		}
 	}
@@ -159,7 +162,9 @@ func parseInput(datatype, value string) (any, error) {
 	case "BOOL":
 		row, flag := make(schemas.Row, 1),
 			&schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
-		if growth.New(flag).Set(row, "", value) != nil { // parse booleans as in data files
+		// Use the parser for data files, so that the same spellings of true and false are accepted
+		// here.
+		if growth.New(flag).Set(row, "", value) != nil {
 			return nil, errors.New("true or false")
 		}
 		return row[0] == 1, nil

@@ -21,7 +21,8 @@ import (
 func (c *Command) predictFromFile(t *cli.Terminal) error {
 	var schema *schemas.Schema
 	release, err := loadRelease(c, func(file []byte) (*predict.Release, error) {
-		head, _, _ := safetensors.Detach(file) // Load reports any error
+		// An error is ignored here, because predict.Load below reports it.
+		head, _, _ := safetensors.Detach(file)
 		if m, err := model.Decode(head); err == nil {
 			schema = m.Schema
 		}

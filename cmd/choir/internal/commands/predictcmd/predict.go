@@ -42,7 +42,8 @@ type Command struct {
 	Wait   time.Duration `help:"For a data file: how long to wait for the node and its model. Default: 15s for the node, 2m for its first model." placeholder:"DURATION"`
 	rowsfile.Flags
 
-	node *predictionClient // client used for the previous batch
+	// node is the client for the node's prediction server. It is reused from one batch to the next.
+	node *predictionClient
 }
 
 // Help returns the detailed text for --help.
@@ -151,7 +152,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *Command) modelPath(ctx context.Context, node *predictionClient) string {
 	name := c.Name
 	if named := shopsfile.ModelName(name); named != name {
-		served, _ := node.models(ctx) // the request for the model reports any error
+		// An error is ignored here, because the caller's next request to the node reports it.
+		served, _ := node.models(ctx)
 		for _, id := range []string{c.Name, named, names.Slug(c.Name)} {
 			if slices.Contains(served, id) {
 				name = id
@@ -170,7 +172,9 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	}
 	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile) &&
 		!c.Shared {
-		c.Shared = true // one shop's personal model must not predict for the others
+		// The file may contain rows from all shops, and one shop's personal model must not be used
+		// for another shop's rows.
+		c.Shared = true
 		fmt.Fprintln(t.Err, "choir: using the federated model, because the file may contain rows from "+
 			"all shops; add --node NAME to use one shop's personal model")
 	}

@@ -23,8 +23,10 @@ import (
 // scorer makes the predictions for a data file, using the same model for every batch.
 type scorer struct {
 	scoring.Model
-	source           string // describes the model, for the summary line
-	unknownOwnerNote string // explains why some customers have no history
+	source string // describes the model, for the summary line
+	// unknownOwnerNote is the explanation that is printed if some rows were scored without their
+	// customer's history.
+	unknownOwnerNote string
 	score            func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error)
 }
 
@@ -62,7 +64,9 @@ func (c *Command) fileScorer() (*scorer, error) {
 		unknownOwnerNote: "a model file contains no customer histories; add the histories as a column " +
 			"of the data file, or predict on a node"}
 	emptyHistory, q := schemas.NewHoldings(m.Schema, nil), c.scoringOptions()
-	quiet := &cli.Terminal{Err: io.Discard} // the batcher already shows progress
+	// Discard the text encoders' progress output, because the progress of reading the file is
+	// already shown.
+	quiet := &cli.Terminal{Err: io.Discard}
 	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Predictions, error) {
 		cut, err := files.Put(ctx, quiet, m.Schema, rows)
 		if err != nil {
@@ -118,7 +122,8 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 	return s, nil
 }
 
-// Default timeouts without --wait: for a node to start, and for it to load its first release.
+// These timeouts apply if --wait is not given. They limit the wait for a node to start, and the
+// wait for it to load its first release.
 const (
 	nodeStartTimeout    = 15 * time.Second
 	firstReleaseTimeout = 2 * time.Minute

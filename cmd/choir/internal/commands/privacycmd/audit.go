@@ -32,7 +32,8 @@ cannot prove that there is none.
 Example: choir privacy audit --epsilon 3`
 }
 
-// Run attacks one training run with noise and one without.
+// Run performs a membership inference attack on two training runs, one with differential privacy
+// and one without, and prints the results.
 func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !(c.Epsilon > 0) {
 		return usererr.Usage(fmt.Sprintf("--epsilon is %v; expected more than 0", c.Epsilon), "")

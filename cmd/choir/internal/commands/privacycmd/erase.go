@@ -111,7 +111,9 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		format.Count(len(order.Nodes), "node"), oversight.JoinFirst(order.Nodes, view.MaxNamedNodes))
 }
 
-// warnAboutExactWeights warns about what an erasure can reveal. It does not prompt for
+// warnAboutExactWeights warns that an erasure can reveal information about the erased rows. For
+// jobs without differential privacy, the audit log may record each node's weight (its row count),
+// so a change in a weight shows which node had the customer. The function does not prompt for
 // confirmation, because the command is also run from scripts.
 func warnAboutExactWeights(ctx context.Context, t *cli.Terminal, f *client.Federation) error {
 	plain, err := jobsWithExactWeights(ctx, f)
@@ -149,7 +151,9 @@ func jobsWithExactWeights(ctx context.Context, f *client.Federation) (names []st
 		}
 		last, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: j.Name, Last: 1})
 		if err != nil || len(last.Rounds) > 0 && (!coarse || last.Rounds[0].Masking == nil) {
-			names = append(names, j.Name) // also warn if the job's status is unavailable
+			// A job whose status could not be fetched is included too, so that the warning does not
+			// miss it.
+			names = append(names, j.Name)
 		}
 	}
 	return names, nil
@@ -184,8 +188,9 @@ func (c *eraseCommand) packOwnerID() ([]byte, error) {
 	return secret, nil
 }
 
-// repeatedOrder returns the number of the original order that --again repeats. Without --nodes, it
-// also sets c.Nodes to the current nodes that have not completed the order.
+// repeatedOrder returns the number of the original erasure order that --again repeats. If --nodes
+// is not given, it also sets c.Nodes to the nodes that have not completed that order and are not
+// revoked.
 func (c *eraseCommand) repeatedOrder(ctx context.Context, f *client.Federation) (uint64, error) {
 	reply, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: audit.OrderErase})
 	if err != nil {

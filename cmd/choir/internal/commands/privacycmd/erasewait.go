@@ -63,8 +63,9 @@ func fetchConfirmations(
 	return orderProgress(o, reply.Orders[i]), nil
 }
 
-// checkConfirmations prints the nodes' responses, and returns an error if any is not "done". A
-// missing response is not an error, because the node's cancellation delay may still be running.
+// checkConfirmations prints the nodes' responses to an erasure order, and returns an error if any
+// response is not "done". A missing response is not an error, because a node waits for a while
+// before it erases, to let its owner cancel the order.
 func (c *eraseCommand) checkConfirmations(t *cli.Terminal, o oversight.Order) error {
 	done, failed := slices.Clone(o.Nodes), 0
 	for _, n := range o.Outstanding {

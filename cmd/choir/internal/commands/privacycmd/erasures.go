@@ -32,14 +32,16 @@ Example: choir privacy erasures`
 
 // erasureStatus describes an erasure order and the nodes that have not completed it.
 type erasureStatus struct {
-	Order       uint64                  `json:"order"`
-	Officer     string                  `json:"officer"`
-	Time        time.Time               `json:"time"`
-	Reason      string                  `json:"reason,omitempty"`
-	Repeats     uint64                  `json:"repeats,omitempty"` // number of the original order
-	Nodes       []string                `json:"nodes"`             // nodes named in the order
+	Order   uint64    `json:"order"`
+	Officer string    `json:"officer"`
+	Time    time.Time `json:"time"`
+	Reason  string    `json:"reason,omitempty"`
+	// Repeats is set if this order repeats an earlier one. It is the number of the original order.
+	Repeats     uint64                  `json:"repeats,omitempty"`
+	Nodes       []string                `json:"nodes"` // nodes named in the order
 	Outstanding []oversight.Outstanding `json:"outstanding"`
-	// done under an older version's weaker checks
+	// Unchecked lists the nodes that confirmed the erasure under the weaker rules of an older
+	// version. Those rules check only that every table has an owner column.
 	Unchecked []string `json:"unchecked,omitempty"`
 }
 

@@ -103,17 +103,22 @@ func (c *planCommand) experimentOfJob(
 	}
 	named := file.AsWritten()
 	if named.HasDefaultSettings() && named.Recommend == "" {
-		// pick defaults per run: they depend on privacy
+		// The job file leaves the training settings to their defaults, which depend on the privacy
+		// settings. Use the values as written in the file, so that each simulated run picks its own
+		// defaults.
 		d.Settings, d.Rounds = named.Settings, named.Rounds
 	}
 	d.Strategy = named.Strategy
-	d.StopEarly, d.Release = job.StopEarly{}, "" // private jobs do not evaluate
+	// Turn off early stopping and the choice of the best model. Both need evaluation, which private
+	// jobs do not do.
+	d.StopEarly, d.Release = job.StopEarly{}, ""
 	d.ToExperiment(&x)
 	if d.Window != "" {
 		declared := jobspec.Declare(file.Spec)
 		x.Privacy.Window, x.Rounds = declared.Privacy.Window, int(declared.RoundsOfRow(file.Spec))
-		// The default learning rate was chosen for the job's own epsilon. Use only a rate that the
-		// job file sets, so that each run otherwise gets a rate that suits its epsilon.
+		// The job's default learning rate was chosen for the job's own epsilon, but the simulated
+		// runs use other epsilons. Keep the rate only if the job file sets it explicitly. Otherwise
+		// each run picks a default for its own epsilon.
 		if x.Local.Optimiser == (model.Optimiser{}) {
 			x.Local.LearningRate = named.Local.LearningRate
 		}

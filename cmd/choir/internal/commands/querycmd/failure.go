@@ -48,7 +48,9 @@ var declineHints = []struct {
 // failureError returns the error of a failed query, with a hint for each kind of reason that nodes
 // gave.
 func failureError(name string, why *reasons.Reason) error {
-	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 { // show only the cause, not the round
+	// A query runs as a round. If that round was abandoned, show only the underlying cause, without
+	// the details of the round.
+	if why.Is(reasons.RoundAbandoned) && len(why.Args) == 3 {
 		why = why.Args[2]
 	}
 	var hints []string

@@ -16,7 +16,8 @@ import (
 	"choir.example/simulate/report"
 )
 
-// suppressionNote is printed with every query result.
+// suppressionNote warns that nodes omit small groups of rows from their totals. It is printed with
+// every query result.
 const suppressionNote = "totals may be incomplete: each node suppresses groups with fewer than " +
 	"10 customers, or fewer than 10 rows if its table has no owner column"
 
@@ -46,8 +47,9 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	return err
 }
 
-// notes returns the caveats for a query result. The hint argument tells the user how to obtain
-// quantiles that were omitted as too imprecise.
+// notes returns the caveats to print with a query result. If some quantiles were omitted because
+// they are too imprecise, the caveats include the hint argument, which tells the user how to obtain
+// them.
 func (r *result) notes(hint string) []string {
 	notes := []string{suppressionNote}
 	add := func(text string, args ...any) {
@@ -106,8 +108,8 @@ type resultTable struct {
 	lines [][]string
 }
 
-// columnHeader labels an output column with a statistic ("rows"), a data column ("paid"), or both
-// ("sum total").
+// columnHeader is the header of a column in a query's output. It names a statistic (such as
+// "rows"), a column of the data, or both (such as "sum total" for the sum of a column named total).
 type columnHeader struct{ statistic, column string }
 
 func (c *Command) resultTable(r *result) (s resultTable) {
@@ -182,8 +184,9 @@ func (c *Command) summaryTable(r *result) resultTable {
 	return s
 }
 
-// mergeDays merges the per-day cells into one cell for the whole date range. Its node count is the
-// maximum over the days.
+// mergeDays merges a query's results for single days into one result for the whole date range. The
+// merged row count is the sum over the days, and the merged node count is the maximum over the
+// days.
 func mergeDays(cells []query.Cell) []query.Cell {
 	var days query.Cell
 	n := 0

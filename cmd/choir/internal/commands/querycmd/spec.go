@@ -83,7 +83,9 @@ func (c *Command) question(schema *schemas.Schema, now time.Time) (_ *query.Ques
 	}
 	all := query.AllDays()
 	days := *cmp.Or(q.Within, &all)
-	if days.Last == all.Last { // no --to: include tomorrow, for time zones east of UTC
+	// Without --to, end the range tomorrow, because time zones east of UTC may already have reached
+	// that date.
+	if days.Last == all.Last {
 		days.Last = max(days.First, query.DayOf(now.UTC())+1)
 	}
 	q.Days = &days
@@ -166,7 +168,8 @@ func addFilter(q *query.Question, schema *schemas.Schema, text string) error {
 	return nil
 }
 
-// measures returns one measure for each column named in --sum, --mean, --median or --quantiles.
+// measures returns the statistics that the query must compute, with one element for each column
+// named in --sum, --mean, --median or --quantiles.
 func (c *Command) measures() (all []query.Measure) {
 	for _, name := range slices.Concat(c.Sum, c.Mean, c.Median, c.Quantiles) {
 		if slices.ContainsFunc(all, func(m query.Measure) bool { return m.Column == name }) {

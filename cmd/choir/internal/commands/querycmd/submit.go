@@ -113,7 +113,9 @@ type watcher struct {
 	stderr      io.Writer
 	lastMessage string
 
-	mayRefine bool // follow-up queries with finer bins are possible
+	// mayRefine is true if the query asks for quantiles, which may need follow-up queries to become
+	// precise enough.
+	mayRefine bool
 }
 
 func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {

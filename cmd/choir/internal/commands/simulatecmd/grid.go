@@ -55,7 +55,9 @@ func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.So
 			setups = append(setups, sweep.Setup{Experiment: x, Label: c.label})
 			sources = append(sources, source)
 			if len(setups) > sweep.MaxCells {
-				return setups, sources, nil // already over the limit; sweep.Run reports the error
+				// The sweep already has too many runs, so stop expanding it. sweep.Run reports the
+				// error.
+				return setups, sources, nil
 			}
 		}
 	}
@@ -67,8 +69,9 @@ func (f *gridFlags) triesStrategies() bool {
 		func(g string) bool { return strings.HasPrefix(g, "strategy.name=") })
 }
 
-// setStrategyDefaults fills in the required parameters of fedprox and q-fedavg, because a grid over
-// strategies cannot set a parameter for just one of them. The report's labels show the values used.
+// setStrategyDefaults gives default values to the required parameters of the fedprox and q-fedavg
+// strategies. A sweep that compares several strategies needs these defaults, because it cannot set
+// a parameter for only one strategy. The report's labels show the values used.
 func setStrategyDefaults(s *fedavg.StrategySettings) {
 	switch s.Name {
 	case "fedprox":

@@ -24,9 +24,9 @@ type tracker struct {
 	round int         // the last round that was logged
 }
 
-// start opens the MLflow run if it is not open yet. The begun argument reports whether the
-// simulation has started. If it has, and it has an output directory, the MLflow run's ID comes from
-// that directory, so that --resume continues the same MLflow run. Otherwise the ID is random.
+// start opens the MLflow run if it is not open yet. The begun argument is true if the simulation
+// has started. A started simulation with an output directory takes the MLflow run's ID from that
+// directory, so that --resume continues the same MLflow run. In all other cases, the ID is random.
 func (t *tracker) start(begun bool) {
 	if t.run != nil {
 		return
@@ -37,7 +37,8 @@ func (t *tracker) start(begun bool) {
 	}
 	x := t.experiment
 	t.run = t.server.Start(x.Name, identity, t.log)
-	// the trainer's arguments and environment may contain secrets
+	// Do not log the external trainer's settings, because its arguments and environment may contain
+	// secrets.
 	x.Trainer = simulate.TrainerSettings{}
 	t.run.Settings(x)
 	t.run.Settings(map[string]any{"fidelity": t.fidelity})
@@ -59,7 +60,8 @@ func (t *tracker) report(p simulate.Point) {
 	}
 	t.start(true)
 	t.round = p.Round
-	// separately, so that a NaN does not fail the others
+	// Log each metric separately. A NaN cannot be encoded as JSON, so logging the metrics together
+	// would lose all of them if one is NaN.
 	for name, value := range t.rounds.metrics(p) {
 		t.run.Metrics(name, int64(p.Round), time.Now(), value)
 	}
@@ -85,7 +87,8 @@ func (t *tracker) end(ctx context.Context, r *sweep.RunResult, err error) {
 }
 
 func (t *tracker) reportResult(r *simulate.Result) {
-	for _, m := range r.Series { // log rounds that ran before this command started
+	// Log any rounds that are not logged yet, such as those that ran before this command started.
+	for _, m := range r.Series {
 		t.report(simulate.Point{Round: m.Round, Accuracy: m.Accuracy, Loss: m.Loss, AUC: m.AUC,
 			Counted: m.Counted})
 	}
@@ -100,7 +103,8 @@ func (t *tracker) reportResult(r *simulate.Result) {
 		final := t.rounds.metrics(simulate.Point{Accuracy: r.Final.Accuracy, Loss: r.Final.Loss,
 			AUC: r.Final.AUC})
 		delete(final, "updates")
-		// If several maps have a metric of the same name, the first one wins.
+		// If several of these maps contain the same metric name, MLflow gets the value from the
+		// first such map.
 		for _, metrics := range []map[string]float64{r.Figures, final, r.Metrics} {
 			for name, value := range metrics {
 				t.run.Metrics("final."+name, last, now, value)

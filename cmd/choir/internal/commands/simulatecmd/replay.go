@@ -80,7 +80,9 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	undo := out.Rollback(rowsfile.SchemaFile, replayJob)
 	defer func() {
-		if err != nil { // remove the new files: a retry may infer a different schema
+		// If the replay failed, remove the schema and job files that it created. The next attempt
+		// may infer a different schema.
+		if err != nil {
 			undo()
 		}
 	}()
@@ -151,7 +153,9 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	if err != nil {
 		return nil, rowsfile.WithHint(err)
 	}
-	if c.Schema != "" { // otherwise schema inference has already printed these warnings
+	// Print the warnings about skipped rows only with --schema. Without that flag, schema inference
+	// has already printed them.
+	if c.Schema != "" {
 		rowsfile.PrintSkipped(t, file.Skipped)
 	}
 	if file.Undated > 0 {
@@ -229,7 +233,8 @@ func (c *replayCommand) play(
 	return r, err
 }
 
-// printReplay prints a table of the metrics over all periods.
+// printReplay prints the summary of a replay, with a table of the metrics for the whole replayed
+// time span.
 func printReplay(w io.Writer, r *replay.Result) error {
 	fmt.Fprintf(w, "%s\n\n", r.Summary())
 	head := []string{"PREDICTIONS"}

@@ -89,7 +89,8 @@ func metricsRow(round any, m simulate.Measured) []any {
 	return row
 }
 
-// printNotes prints the metrics and warnings that apply only to some runs.
+// printNotes prints the optional parts of a simulation's result, such as an external trainer's
+// metrics and the accuracy of personal models.
 func printNotes(w io.Writer, r *simulate.Result) {
 	if r.ReleasedRound > 0 && r.ReleasedRound != r.Rounds {
 		fmt.Fprintf(w, "\nthe result is the model from round %d, which scored best on the nodes' "+

@@ -26,7 +26,8 @@ func (f roundFormatter) text(p simulate.Point) string {
 	if math.IsNaN(p.Accuracy) {
 		return "not measured"
 	}
-	if p.Accuracy == 0 && p.AUC == nil { // external trainers need not report accuracy
+	// Show only the loss if there is no accuracy. External trainers are not required to report one.
+	if p.Accuracy == 0 && p.AUC == nil {
 		return "loss " + format.Metric(p.Loss)
 	}
 	parts, values := report.OfRound(
@@ -55,7 +56,8 @@ func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 // classifies reports whether the experiment's task has an accuracy metric. Per-round metrics are
 // shown only for such tasks.
 func (f roundFormatter) classifies() bool {
-	// This is cheap, because the loader has already cached the rows for the run.
+	// Loading the rows to find the task is cheap, because the loader has already cached them for
+	// the run.
 	set, err := f.loader.LoadRows(f.experiment.Data, f.experiment.Seeds[0])
 	if err != nil || set.Schema == nil {
 		return true

@@ -105,7 +105,9 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		Note: func(text string) { fmt.Fprintln(t.Err, text) },
 		Stage: func(name string) {
 			stages.Begin(name)
-			meter = cli.NewMeter(t.Err, x.Name) // time only the rounds, not the setup
+			// Restart the meter at each stage, so that its time estimate does not include the setup
+			// before the first round.
+			meter = cli.NewMeter(t.Err, x.Name)
 		},
 		Opened: track.opened,
 		Progress: func(first int, p simulate.Point) {
@@ -116,12 +118,13 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	})
 	stages.End()
 	meter.Finish()
-	defer track.end(ctx, r, err) // runs after the result is printed
+	defer track.end(ctx, r, err) // End the MLflow run only after the result has been printed.
 	if r == nil || err != nil && len(r.Result.Series) == 0 && !c.JSON() {
 		return c.addHint(ctx, &x, err)
 	}
 	if c.Out == "" {
-		if err := sweep.WriteTempPage(r.Run); err != nil { // a missing report does not fail the run
+		// If the HTML report cannot be written, print a warning but do not fail the run.
+		if err := sweep.WriteTempPage(r.Run); err != nil {
 			fmt.Fprintf(t.Err, "cannot write the HTML report: %v; use --out DIR to write it elsewhere\n",
 				err)
 		}

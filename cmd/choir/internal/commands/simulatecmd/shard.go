@@ -67,16 +67,16 @@ func kubernetesShard(getenv func(string) string) (shardChoice, error) {
 	return parseShard(index+"/"+count, "JOB_COMPLETION_INDEX/JOB_COMPLETIONS")
 }
 
-// slurmShard returns the shard for this task of a Slurm array. The array may start at any number
-// and have a constant step. It must have no other gaps, because a task cannot see the other tasks'
-// IDs.
+// slurmShard returns the shard (the part of a sweep) that this task of a Slurm job array must run.
+// The array's task IDs may start at any number, but must be evenly spaced. A task cannot see the
+// other tasks' IDs, so it could not compute its position otherwise.
 func slurmShard(getenv func(string) string) (shardChoice, error) {
 	const variable = "SLURM_ARRAY_TASK_"
 	n := map[string]int{}
 	for _, name := range []string{"ID", "COUNT", "MIN", "MAX", "STEP"} {
 		text := getenv(variable + name)
 		if text == "" {
-			continue // Slurm before version 17 sets only the task ID
+			continue // Some variables may be unset. Slurm before version 17 sets only the task ID.
 		}
 		var err error
 		if n[name], err = strconv.Atoi(text); err != nil || n[name] < 0 {

@@ -107,9 +107,9 @@ func (c *sweepCommand) shard() (shardChoice, error) {
 	return schedulerShard(os.Getenv)
 }
 
-// printResult prints the sweep's metrics, followed by the cells (single runs) that failed. The
-// rejected argument lists the cells with invalid settings, which were already printed before the
-// sweep started.
+// printResult prints the sweep's metrics, followed by the runs that failed. The rejected argument
+// lists the runs that never started because their settings are invalid. Their errors were already
+// printed before the sweep started.
 func (c *sweepCommand) printResult(
 	t *cli.Terminal, r *sweep.Result, rejected, failed []failedCell,
 ) (err error) {
@@ -152,7 +152,7 @@ func printSkipped(w io.Writer, r *sweep.Result) {
 type failedCell struct {
 	Cell   string `json:"cell"`
 	Reason string `json:"reason"`
-	Hint   string `json:"-"` // may be empty
+	Hint   string `json:"-"` // suggested fix for the failure; may be empty
 }
 
 // explainFailures annotates each failure with the flag or the line of the experiment file that

@@ -11,7 +11,8 @@ import (
 type overviewView struct {
 	Cluster string `json:"cluster"`
 	Time    string `json:"time"`
-	// false without a leader; nodes and models are then omitted
+	// Confirmed is false if the coordinators have no leader. The output then has no information
+	// about nodes and models.
 	Confirmed  bool        `json:"confirmed"`
 	Nodes      uint32      `json:"nodes"`
 	Present    uint32      `json:"present"`
@@ -22,20 +23,21 @@ type overviewView struct {
 }
 
 type modelView struct {
-	Model       string        `json:"model"`
-	Release     uint64        `json:"release"`
-	Released    string        `json:"released,omitempty"`
-	Canary      bool          `json:"canary"`
-	Job         string        `json:"job"`
-	JobState    string        `json:"job_state,omitempty"`
-	LastRun     string        `json:"last_run,omitempty"`
-	NextRun     string        `json:"next_run,omitempty"`
-	Metric      string        `json:"metric,omitempty"`
-	AtRelease   *float64      `json:"promised"`
-	Live        *float64      `json:"live"`
-	LiveRows    uint64        `json:"live_rows"`
-	LiveNodes   uint32        `json:"live_nodes"`
-	LiveRelease uint64        `json:"live_release,omitempty"` // newest release included in Live
+	Model     string   `json:"model"`
+	Release   uint64   `json:"release"`
+	Released  string   `json:"released,omitempty"`
+	Canary    bool     `json:"canary"`
+	Job       string   `json:"job"`
+	JobState  string   `json:"job_state,omitempty"`
+	LastRun   string   `json:"last_run,omitempty"`
+	NextRun   string   `json:"next_run,omitempty"`
+	Metric    string   `json:"metric,omitempty"`
+	AtRelease *float64 `json:"promised"`
+	Live      *float64 `json:"live"`
+	LiveRows  uint64   `json:"live_rows"`
+	LiveNodes uint32   `json:"live_nodes"`
+	// LiveRelease is the newest release whose predictions contribute to the live metric.
+	LiveRelease uint64        `json:"live_release,omitempty"`
 	Blind       string        `json:"blind,omitempty"`
 	Serving     uint32        `json:"serving"`
 	Due         uint32        `json:"due"`

@@ -110,6 +110,7 @@ func formatMetric(f *choirv1.Figure) string {
 	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }
 
-// rejectionKinds explains the stored kinds of rejected imports that are unclear on their own.
+// rejectionKinds rewords alerts about rejected imports. It replaces a terse stored reason for the
+// rejection with a clearer description.
 var rejectionKinds = strings.NewReplacer("was rejected ("+string(importlog.OtherColumns)+")",
 	"was rejected (a column is missing or unexpected)")

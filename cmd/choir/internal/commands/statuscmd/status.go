@@ -78,7 +78,9 @@ func fetchOverview(
 		if failed == nil && s.Unconfirmed != "" {
 			return overviewWithoutLeader(s), false, nil
 		}
-		if failed == nil { // a leader has just been elected
+		// If the status request returned a confirmed status, a leader has just been elected, so
+		// request the overview again.
+		if failed == nil {
 			o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
 		}
 	}

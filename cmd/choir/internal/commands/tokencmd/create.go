@@ -72,7 +72,9 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	uses := c.Uses
 	if uses == 1 {
-		uses = 0 // omit the field, which protocol version 1 does not support
+		// Send 0 for a single-use token. This omits the field from the request, because protocol
+		// version 1 does not support it.
+		uses = 0
 	}
 	reply, err := f.Operators().CreateToken(ctx, &choirv1.CreateTokenRequest{
 		LifetimeMs: uint64(c.Expiry / time.Millisecond), Labels: c.Label, Role: c.Role, Count: c.Count,

@@ -38,7 +38,8 @@ type tokenRow struct {
 	State    string            `json:"state"`
 	UsedBy   string            `json:"used_by"`
 	Incident bool              `json:"incident"`
-	// how many nodes may join; omitted for a single use
+	// Uses is the number of nodes that may join with the token. It is omitted for a single-use
+	// token.
 	Uses     uint32 `json:"uses,omitempty"`
 	Admitted uint32 `json:"admitted,omitempty"`
 }

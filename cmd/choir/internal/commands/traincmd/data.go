@@ -130,7 +130,8 @@ func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schema
 		return nil, err
 	}
 	defer f.Close()
-	how.SetsZone = true // the file sets the time zone, as in a table's first import
+	// Let the file's time zone replace the schema's, as it does in a table's first import.
+	how.SetsZone = true
 	if r.bad != nil {
 		how.Bad = r.bad.Of(path)
 	}

@@ -18,7 +18,7 @@ type progress struct {
 	w         io.Writer
 	epochs    int
 	start     time.Time
-	validated time.Time // when metrics were last printed; zero until then
+	validated time.Time // time of the last printed validation metrics; zero if none
 	meter     *cli.Meter
 }
 

@@ -23,7 +23,7 @@ type summary struct {
 	Epochs     int             `json:"epochs"`
 	Trees      int             `json:"trees,omitempty"`
 	Steps      int             `json:"steps"`
-	Loss       float64         `json:"loss"` // mean over the last epoch
+	Loss       float64         `json:"loss"` // mean training loss over the last epoch
 	Seconds    float64         `json:"seconds"`
 	Seed       uint64          `json:"seed"`
 	Schedule   model.Schedule  `json:"schedule"`

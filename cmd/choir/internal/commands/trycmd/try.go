@@ -144,8 +144,9 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 	return shops, nil
 }
 
-// printShopNames prints the names of the shops when all shops share one file. It skips a shop whose
-// name equals its value in the --nodes-by column.
+// printShopNames explains how rows are assigned to shops when all shops share one file. If each
+// shop has a single value of the --nodes-by column, it prints that value for the shops whose names
+// differ from it.
 func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	if len(shops[0].Rows.Values) > 1 {
 		fmt.Fprintf(t.Err, "note: the values of column %s are grouped into %d nodes; see %s\n",
@@ -241,7 +242,9 @@ func (c *Command) compare(
 		encoderloader.WarnTruncated(t, truncated)
 		return err
 	}
-	if c.Schema != "" { // without --schema, schema inference has already printed these warnings
+	// Print the warnings about skipped rows only with --schema. Without that flag, schema inference
+	// has already printed them.
+	if c.Schema != "" {
 		cfg.Skipped = func(s validate.Skipped) { rowsfile.PrintSkipped(t, s) }
 	}
 	meter, last := cli.NewMeter(t.Err, ""), ""

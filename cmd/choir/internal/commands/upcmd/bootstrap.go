@@ -19,8 +19,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// passphraseFile contains the root key's passphrase. The passphrase is random, so choir up does not
-// have to prompt for one, and a low key-derivation work factor is enough.
+// passphraseFile is the file that stores the root key's passphrase. choir up generates a random
+// passphrase, so it does not have to prompt for one. A random passphrase is also strong enough for
+// a low scrypt work factor.
 const (
 	passphraseFile       = "root.passphrase"
 	passphraseWorkFactor = 10
@@ -50,7 +51,8 @@ func (d *deployment) writeCoordinatorConfig() error {
 		if len(known.Addresses) == 1 {
 			address = known.Addresses[0]
 		}
-	} else if cli.Exists(d.folder.RootKey()) { // an existing federation keeps its name
+	} else if cli.Exists(d.folder.RootKey()) {
+		// The context cannot be read, so take the existing federation's name from its root key.
 		if root, unreadable := d.readRoot(); unreadable == nil {
 			cluster = root.Certificate().Subject.CommonName
 		}
@@ -101,7 +103,9 @@ func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) er
 			return err
 		}
 	}
-	if len(d.state.Shops) > 0 { // up.json still lists the shops of an earlier federation
+	// A new federation is being created, so any shops in up.json belong to an earlier federation.
+	// Remove them from the file.
+	if len(d.state.Shops) > 0 {
 		clear(d.state.Shops)
 		if err := d.saveState(); err != nil {
 			return err

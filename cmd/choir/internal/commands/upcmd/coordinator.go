@@ -135,15 +135,18 @@ func (d *deployment) finishAddressChange(
 	}
 	opened := d.state.Opened
 	d.state.Opened = before.Opened
-	if err := d.saveState(); err != nil { // save now, as nodes may learn the new address from here on
+	// Save the state before waiting for the federation, because nodes may learn the coordinator's
+	// new address from now on.
+	if err := d.saveState(); err != nil {
 		return err
 	}
 	f, err := d.operatorClient(ctx)
 	if err != nil {
 		return err
 	}
-	// A coordinator that is part of a larger cluster refuses to start at a new address. Another
-	// coordinator may have responded before that refusal, so check for the case here too.
+	// The address can change only if the federation has a single coordinator. Otherwise the
+	// coordinator refuses to start, but another coordinator may have responded to operatorClient
+	// before that failure was noticed. Check the condition here too.
 	if len(f.Addresses) > 1 && cfg.Address != was {
 		return fmt.Errorf("coordinator %s cannot move to %s; the address can change only if the "+
 			"federation has a single coordinator", cfg.Name, cfg.Address)

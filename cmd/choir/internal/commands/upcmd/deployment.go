@@ -34,13 +34,14 @@ type deployment struct {
 	privacy   fedavg.Privacy // the privacy settings in job.yaml
 	// jobErr is set if the privacy settings in job.yaml conflict with the rest of that file. The
 	// job is then loaded without its privacy settings and is never submitted.
-	jobErr        error
-	jobOnDisk     appliedJob // name and digest of the job's current files
-	model         string     // name of the job's model
-	schema        *schemas.Schema
-	state         upState
-	supervisor    supervisor
-	signalStarted func() // unblocks commands that wait for start-up
+	jobErr     error
+	jobOnDisk  appliedJob // name and digest of the job's current files
+	model      string     // name of the job's model
+	schema     *schemas.Schema
+	state      upState
+	supervisor supervisor
+	// signalStarted unblocks other choir commands that are waiting for choir up to start.
+	signalStarted func()
 
 	address  string             // the coordinator's advertised address
 	dial     rpc.Dialer         // connects directly to the local coordinator
@@ -97,7 +98,8 @@ func (d *deployment) folderSuffix() string {
 
 // shortPath returns path relative to the working directory, if possible.
 func shortPath(path string) string {
-	here, _ := os.Getwd() // on error, path is returned unchanged
+	// If Getwd fails, Rel fails too for an absolute path, and the path is returned unchanged.
+	here, _ := os.Getwd()
 	if short, err := filepath.Rel(here, path); err == nil {
 		return short
 	}
