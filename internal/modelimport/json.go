@@ -34,7 +34,9 @@ type walker struct {
 // value reads the next JSON value and records its unknown keys. depth is the number of arrays and
 // objects that enclose the value.
 func (w *walker) value(path string, depth int) error {
-	const maxDepth = 32 // deeper than any layout; bounds the recursion into nested arrays
+	// maxDepth limits the recursion into nested arrays. No Layout describes objects that are nested
+	// this deeply.
+	const maxDepth = 32
 	known, checked := w.known[path]
 	if !checked || depth > maxDepth {
 		return w.Decode(&w.skipped)

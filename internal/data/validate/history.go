@@ -11,13 +11,19 @@ type Notes map[string]Note
 // Note holds facts about one column of an imported file that cannot be derived from the stored
 // rows. It contains no row values.
 type Note struct {
-	Units     string `json:"units,omitempty"`     // space-separated units
-	Digits    string `json:"digits,omitempty"`    // state of long ids: digitsKept or digitsZero
-	Jumped    bool   `json:"jumped,omitempty"`    // a jump in scale was detected
-	Confirmed bool   `json:"confirmed,omitempty"` // the node owner confirmed that jump
-	Part      bool   `json:"part,omitempty"`      // only some rows jumped, so both scales are valid
-	Void      bool   `json:"void,omitempty"`      // the column was confirmed to have no numbers
-	// some rows lacked the column, so missing values are ignored
+	Units string `json:"units,omitempty"` // space-separated units
+	// Digits records whether the column's ids of more than 15 digits were intact (digitsKept), or
+	// looked rounded and were accepted by the node owner (digitsZero).
+	Digits string `json:"digits,omitempty"`
+	Jumped bool   `json:"jumped,omitempty"` // a jump in scale was detected
+	// the node owner confirmed that the new scale is correct
+	Confirmed bool `json:"confirmed,omitempty"`
+	// the scale changed in only some rows, so both scales are valid
+	Part bool `json:"part,omitempty"`
+	// the node owner accepted a column of only 0 or missing values
+	Void bool `json:"void,omitempty"`
+	// Absent is true if some rows did not have this column at all. The import's missing values are
+	// then left out of the column's History.
 	Absent bool `json:"absent,omitempty"`
 	// Former is the unit that was in use before a confirmed change of unit. It is kept until a
 	// later file shows whether the change was permanent.
@@ -27,9 +33,12 @@ type Note struct {
 	Since int64 `json:"since,omitempty"`
 }
 
-// With merges n with the notes of a later batch of the same import, and returns the result without
-// modifying either. If the batch has a confirmed jump in scale, With records only its arrival time,
-// in Since. It does not set Jumped, because that would apply to all rows of the import.
+// With merges n with the notes of a later batch of the same import. It returns the result and
+// modifies neither input.
+//
+// The node owner may have confirmed a jump in scale in that batch. With then records the batch's
+// arrival time in Note.Since. It does not set Note.Jumped, because that flag applies to all rows of
+// the import.
 func (n Notes) With(later Notes, arrived int64) Notes {
 	all := Notes{}
 	for name, note := range n {
@@ -57,31 +66,48 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 //
 // Call StartImport for each import, newest first, and then Number for each of that import's values.
 type History struct {
-	Bound float64 // largest magnitude in the column's range if the range can grow; otherwise 0
+	// Bound is the largest absolute value in the range that the schema declares for the column. It
+	// is 0 unless imports can widen that range.
+	Bound float64
 
 	units, former, digits string
 	// These histograms hold the numbers since the last confirmed jump in scale, and the numbers
 	// before it. The jump may be a one-off or permanent, so both scales are accepted until later
 	// imports show which.
 	since, before histogram
-	target        *histogram // receives the current import's numbers; nil if they are ignored
-	imports       int
-	confirmed     bool // an import with a confirmed jump has been visited
-	settled       bool // that jump proved permanent, so older imports are ignored
+	// target is the histogram to which Number adds the values of the current import. It is nil if
+	// that import is ignored.
+	target  *histogram
+	imports int
+	// confirmed is true once StartImport has seen an import whose jump in scale the node owner
+	// confirmed.
+	confirmed bool
+	// settled is true if a confirmed jump in scale has proved permanent. The imports before the
+	// jump are then ignored.
+	settled bool
 
-	batches histogram // numbers that arrived in or after a batch with a confirmed jump
-	from    int64     // the current import's Note.Since
+	// An import can accumulate many batches of rows. If one of them had a confirmed jump in scale,
+	// batches holds the numbers of that batch and of the import's later batches.
+	batches histogram
+	// from is the arrival time of the current import's last batch with a confirmed jump in scale
+	// (Note.Since), or 0 if there is no such batch.
+	from int64
 
-	fill, currentFill fillRate // of all imports that were not ignored, and of the current import
-	wasEmpty          bool     // an import that was already visited had no numbers
-	absent            bool     // the current import's Note.Absent
+	// These fields count how many rows have a number that is neither 0 nor missing. fill covers all
+	// imports that were not ignored, and currentFill covers only the current import.
+	fill, currentFill fillRate
+	// wasEmpty is true if the column had only 0 or missing values in one of the imports that were
+	// read before the current one.
+	wasEmpty bool
+	absent   bool // some rows of the current import lacked the column
 }
 
 // importsToSettle is the number of imports after which a confirmed jump in scale counts as
 // permanent. The imports before the jump are then ignored.
 const importsToSettle = 3
 
-// StartImport starts the next older import.
+// StartImport prepares the history for the values of another import, whose validation metadata is
+// in note. Imports must be added from newest to oldest.
 func (p *History) StartImport(note Note) {
 	if p.units == "" {
 		p.units, p.former = note.Units, note.Former
@@ -116,7 +142,9 @@ func (p *History) Number(x float64, arrived int64) {
 // minHistory is the minimum number of earlier values needed to establish a column's usual scale.
 const minHistory = 30
 
-// checkJump returns a warning if the scale of a file's column has jumped, and otherwise nil.
+// checkJump returns a warning if a file's numbers are far larger or smaller than the column's
+// earlier numbers. If there are too few earlier numbers, it also looks for two different scales
+// within the file. It returns nil if it finds neither.
 func (p *History) checkJump(file *histogram, recent []float64) *Warning {
 	w := file.compare(&p.since, &p.before)
 	if w == nil && len(recent) > 0 && file.n > 0 && file.n < len(recent) {

@@ -10,18 +10,24 @@ import (
 // fills the rest with zeros, or saves the displayed text, such as 4.82630E+15.
 type ids struct {
 	exponent int      // first line with an id in exponent notation
-	line     int      // first line with a long id
+	line     int      // first line with an id of more than 15 digits
 	long     []string // distinct ids of over 15 digits; at most minZerosAfterKept are stored
-	zeros    int      // total number of their digits after the 15th
-	kept     bool     // some digit after the 15th is not 0
-	number   int      // first line with an id that is stored as a number and looks rounded
-	float    bool     // that number's type cannot hold all its digits
+	// zeros is the total number of digits after the 15th in the ids in long. Those digits are all 0
+	// unless kept is true.
+	zeros int
+	// kept is true if some id has a non-zero digit after the 15th, which shows that the id was not
+	// rounded.
+	kept   bool
+	number int // first line with an id that is stored as a number and looks rounded
+	// float is true if an id is stored in a numeric type that cannot hold all of its digits.
+	float bool
 }
 
 const (
 	keptDigits = 15
-	// minZeros is the number of digits after the 15th, summed over distinct ids, that must all be 0
-	// to count as proof of rounding. This happens by chance in one file in ten thousand.
+	// A spreadsheet replaces every digit after the 15th with 0. minZeros is the number of such
+	// zeros, summed over distinct ids, that counts as proof of rounding. Intact ids have that many
+	// zeros by chance in one file in ten thousand.
 	minZeros = 4
 	// If a table's long ids have been intact so far, stronger evidence of rounding is needed,
 	// because the table may receive thousands of small batches. Either of the following is enough:
@@ -78,15 +84,19 @@ func hasLossyExponent(text string) bool {
 	return err == nil && allDigits(decimals) && (power > len(decimals) || power >= keptDigits)
 }
 
-// check returns a warning about rounded ids, or nil. It also copies what the history records about
-// long ids (Note.Digits) to the new note. Otherwise that information would be lost when the earlier
-// import is deleted or expires.
+// check returns a warning if the column's ids look rounded, and otherwise nil.
+//
+// It also copies Note.Digits from the earlier imports to the new file's note. That field records
+// whether long ids were intact, and would otherwise be lost when the earlier imports are deleted or
+// expire.
 func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 	note.Digits = past.digits
 	found := &Warning{Kind: Rounded, Level: Certain, Hint: "different ids may have become " +
 		"identical; export ids as text, and do not save the file from a spreadsheet"}
 	switch {
-	case d.exponent > 0: // warn every time, even if an earlier file was confirmed
+	// An id in exponent notation has lost digits. This always causes a warning, even if the node
+	// owner accepted rounded ids in an earlier file.
+	case d.exponent > 0:
 		found.Line = d.exponent
 		found.Message = "this id is written in exponent notation and has lost its last digits"
 		return found

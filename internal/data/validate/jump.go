@@ -10,8 +10,8 @@ import (
 )
 
 // A wrong unit changes values by a factor of 60, 100 or 1,000. Seasons, sales and inflation change
-// them by a factor of two or three from week to week. These thresholds, in histogram steps,
-// separate the two cases.
+// them by a factor of two or three from week to week. These thresholds separate the two cases. They
+// are measured in steps of the logarithmic histogram, where two steps are a factor of 2.
 const (
 	jumpSteps  = 10 // a factor of 32: the smallest change that counts as a jump
 	driftSteps = 3  // a factor of 3: normal variation, which every comparison tolerates
@@ -28,12 +28,15 @@ const (
 	allNumbers  = "the numbers are"
 )
 
-// compare returns a warning if the scale of a file's numbers differs from the earlier histogram
-// (past). Otherwise it returns nil.
+// compare returns a warning if the scale of a file's numbers (s) differs from the scale of the
+// column's earlier numbers (past). Otherwise it returns nil.
 //
-// It tries each step as a threshold, and picks the one beyond which the file has the most
-// significant excess of numbers. This detects a jump whether it affects all rows or only some.
-// Numbers that are common in a second accepted histogram (other) do not count as outliers.
+// It tries each histogram bin as the threshold for outliers. It picks the threshold at which the
+// file's excess of outliers is most significant. This detects a jump whether it affects all rows or
+// only some.
+//
+// A column can have a second valid scale, whose histogram is the last argument. Numbers that are
+// common in that histogram do not count as outliers.
 func (s *histogram) compare(past, other *histogram) *Warning {
 	if s.n == 0 || past.n == 0 {
 		return nil
@@ -80,14 +83,18 @@ func (s *histogram) compare(past, other *histogram) *Warning {
 	return nil
 }
 
-// compareRecent checks a small batch of numbers together with those that arrived just before it.
+// compareRecent looks for a jump in scale in a small batch of numbers (s). To get a larger sample,
+// it adds the numbers that arrived just before the batch, and then compares them all with the
+// column's history.
 func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 	var both histogram
 	file := s.all()
 	for _, x := range slices.Concat(recent, file.values) {
 		both.observe(file.line, x)
 	}
-	if math.Abs(file.mean-past.all().mean) < halfJumpSteps { // the batch itself is not unusual
+	// The batch is close to the column's usual scale. Do not warn about it, even if the numbers
+	// just before it were unusual.
+	if math.Abs(file.mean-past.all().mean) < halfJumpSteps {
 		return nil
 	}
 	w := both.compare(past, &histogram{})
@@ -98,9 +105,9 @@ func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 		earlierRows).withRows(s.n)
 }
 
-// tailDistance returns how many steps the outliers in s are from the mean of the earlier histogram
-// (past). It considers outliers in one direction only: above the earlier median if the last number
-// in s is above it, and otherwise below.
+// tailDistance returns the mean distance, in histogram steps, between the outliers in s and the
+// column's earlier numbers (past). If the last number in s is below the earlier median, it
+// considers only small outliers. Otherwise it considers only large outliers.
 func (s *histogram) tailDistance(past *histogram) float64 {
 	typical := past.all()
 	sign := signOf(stepOf(s.last) - typical.median)
@@ -121,8 +128,9 @@ func (s *histogram) isCounter(past *histogram, file, typical summary) bool {
 	return again || s.first >= past.top()-1 && s.first <= past.top()+1
 }
 
-// matchingShift checks whether the outliers are concentrated at the end of the file. If so, it
-// returns the cusum that detected that shift in scale. Otherwise it returns nil.
+// matchingShift checks whether the outliers are concentrated at the end of the file, which means
+// that the scale changed from some line on. If so, it returns the state of the change-point test
+// (cusum) that found that line. Otherwise it returns nil.
 func (s *histogram) matchingShift(outliers, typical summary) *cusum {
 	h := &s.up
 	if outliers.mean < typical.mean {
@@ -142,8 +150,9 @@ func (s *histogram) partialJump(outliers, typical summary) *Warning {
 			float64(s.sum-h.sum)/float64(s.n-h.n)-typical.mean, earlierRows).withRows(outliers.n)
 	}
 	level := Likely
-	// Amounts in cents or grams are integers. A few large amounts with decimals are more likely an
-	// expensive new product.
+	// Lower the warning's level if there are few large outliers and most of them have decimals.
+	// Amounts in cents or grams would be integers, so these outliers are more likely the prices of
+	// an expensive new product.
 	if 5*outliers.n < s.n && outliers.mean > typical.mean && 2*outliers.whole < outliers.n {
 		level = Possible
 	}
@@ -169,14 +178,15 @@ func sameDigits(file, typical summary) bool {
 // findTwoScales looks for two different scales within a file, for tables that have too little
 // history to compare with.
 func (s *histogram) findTwoScales() *Warning {
-	const minNumbers = 5 // minimum count for each scale
+	const minNumbers = 5 // each of the two scales needs at least this many numbers
 	if s.n < 2*minNumbers || s.isMonotonic() {
 		return nil
 	}
 	file := s.all()
 	for _, h := range []*cusum{&s.up, &s.down} {
 		before, after := float64(h.n), float64(s.n-h.n)
-		// Skip files with other large shifts: they are probably grouped, for example by product.
+		// Look for a single lasting change of scale. If the scale also changed sharply elsewhere in
+		// the file, the rows are probably just grouped, for example by product.
 		if h.excess == 0 || min(before, after) < minNumbers ||
 			max(s.up.ended, s.down.ended) > h.excess/2 {
 			continue
@@ -213,7 +223,10 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 		steps < (3.5+10/math.Sqrt(n))*math.Sqrt(narrowest/n) {
 		return nil
 	}
-	level := Possible // two price levels can be genuine, unless only the higher one lacks decimals
+	// A shop can have two genuine price levels, so the warning is normally only Possible. It
+	// becomes Likely if the large numbers are all integers and most small ones have decimals, as
+	// with cents among euros.
+	level := Possible
 	if high.whole == high.n && 2*low.whole < low.n {
 		level = Likely
 	}
@@ -225,8 +238,8 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 		"the other rows").withRows(outliers.n)
 }
 
-// jumpWarning builds the warning about a jump. It rounds the factor coarsely, so that the message
-// reveals nothing about any single row.
+// jumpWarning builds a warning that numbers are about N times larger or smaller than others. It
+// rounds the factor N coarsely, so that the message reveals nothing about any single row.
 func jumpWarning(level Level, line int, subject string, steps float64, others string) *Warning {
 	digits := math.Abs(steps) / 2 * math.Log10(2)
 	factor := math.Pow(10, math.Round(digits))
@@ -242,10 +255,12 @@ func jumpWarning(level Level, line int, subject string, steps float64, others st
 		Message: fmt.Sprintf("%s about %.0f %s than in %s", subject, factor, than, others)}
 }
 
-// surprise compares two samples: n new numbers, of which k are outliers, and the earlier numbers,
-// whose total and outlier counts are the past and known arguments. It returns -ln of the
-// probability of these counts if both samples come from the same distribution. This is the leading
-// term of Fisher's exact test.
+// surprise measures how significantly the rate of outliers differs between two samples. The new
+// sample has k outliers among n numbers. The earlier sample is described by the last two arguments:
+// its number of outliers and its size.
+//
+// The result is -ln of the probability of these counts if both samples come from the same
+// distribution. This is the leading term of Fisher's exact test.
 func surprise(k, n, known, past int) float64 {
 	return logChoose(n+past, k+known) - logChoose(n, k) - logChoose(past, known)
 }

@@ -9,11 +9,12 @@ import (
 // a thousand. That is strict enough for a warning, because few numbers reach this test.
 const minSurpriseFew = 6.9
 
-// checkFewRows looks for numbers in a different unit when there are too few of them for
-// histogram.compare to detect, as in one sales channel of a small shop. Their size alone is not
-// enough, because a large sales order would be just as unusual. They must also differ in format
-// (integer or decimal), or lie far beyond all earlier numbers. They may still be correct, so this
-// warning never rejects a file.
+// checkFewRows looks for a few numbers that are in a different unit, such as those from one sales
+// channel of a small shop. histogram.compare cannot detect so few outliers.
+//
+// A large value alone is weak evidence, because it could be a large sales order. The outliers must
+// also differ in format (integer or decimal), or lie far beyond all earlier numbers. They may still
+// be correct, so this warning never rejects a file.
 func (p *History) checkFewRows(s *histogram) *Warning {
 	past := &p.since
 	file, typical := s.all(), past.all()
@@ -30,7 +31,8 @@ func (p *History) checkFewRows(s *histogram) *Warning {
 		confirmed := func(other *histogram) bool {
 			return s.share(g) < 4*other.share(other.tail(step-sign*driftSteps, sign))
 		}
-		// One value repeated in many rows is probably an expensive product.
+		// Skip outliers that repeat the same few values in many rows. They are probably the prices
+		// of an expensive product, not a different unit.
 		if g.n <= outliers.n || 50*g.n < s.n || g.n >= minDistinct*len(g.values) ||
 			sign*(g.median-typical.median) < jumpSteps || s.share(g) < 4*past.share(known) ||
 			confirmed(&p.before) || confirmed(&p.batches) {

@@ -48,7 +48,9 @@ func parseLenient(text string, comma bool) (x float64, decimals int, ok bool) {
 			return 0, 0, false
 		}
 	}
-	if marks > 1 && !sure && decimals != 3 { // probably a date
+	// Text such as 31.12.2026 repeats a separator but does not end in a group of three digits. It
+	// is probably a date, not a number.
+	if marks > 1 && !sure && decimals != 3 {
 		return 0, 0, false
 	}
 	if marks == 0 || !sure && decimals == 3 && (marks > 1 || comma != (mark == ',')) {

@@ -8,7 +8,7 @@ type Pending struct {
 	// Rows is the count of flagged numbers. It is 0 if the warning is not about numbers.
 	Rows   int  `json:"rows"`
 	Small  bool `json:"small,omitempty"`  // the numbers are too small or missing, not too large
-	Mended int  `json:"mended,omitempty"` // how many have been corrected so far
+	Mended int  `json:"mended,omitempty"` // number of flagged values that have been corrected
 }
 
 // Corrects reports whether replacing a value (before) with a new one (after) undoes the flagged
@@ -20,7 +20,10 @@ func (p Pending) Corrects(before, after float64) bool {
 	if p.Small {
 		before, after = after, before
 	}
-	return p.Rows > 0 && before > 0 && !(factor*after > before) // also true if after is NaN
+	// The comparison is negated so that it is also true for NaN. Replacing a number that is too
+	// large with a missing value therefore counts as a correction, as does filling in a missing
+	// one.
+	return p.Rows > 0 && before > 0 && !(factor*after > before)
 }
 
 // Ended reports whether at least 90% of the flagged numbers have been corrected. The rest may have

@@ -1,14 +1,18 @@
 package validate
 
 // RateIncreased reports whether unusual values have become far more frequent. Among n new values, k
-// are unusual. The known and past arguments are the unusual and total counts of the earlier values.
-// The new rate must be at least twice as high, and the difference must be statistically significant
-// by the same test as for jumps in scale. It returns false for impossible counts.
+// are unusual. The last two arguments are the number of unusual earlier values and the number of
+// all earlier values.
+//
+// The new rate must be at least twice the earlier rate. The difference must also be statistically
+// significant, by the same test as for jumps in scale. RateIncreased returns false for impossible
+// counts.
 func RateIncreased(k, n, known, past int64) bool {
 	if k < 1 || k > n || known < 0 || known >= past {
 		return false
 	}
-	// Rows are not independent, so cap the effective sample size.
+	// The significance test assumes independent samples, but rows are not independent. Scale very
+	// large counts down to this limit, so that the test does not overstate the evidence.
 	const limit = 1 << 20
 	fewer := func(part, all int64) (int, int) {
 		scale := min(1, limit/float64(all))

@@ -35,9 +35,9 @@ type Warning struct {
 	Message string // contains no row values, because a table may store it
 	Hint    string
 
-	Pending Pending // the numbers to correct
+	Pending Pending // how many numbers must be corrected to clear the warning
 
-	partial bool         // only some rows have jumped
+	partial bool         // the jump in scale affects only some of the rows
 	code    reasons.Code // for a jump in scale: whether the numbers became larger or smaller
 }
 
@@ -98,16 +98,22 @@ type Review struct {
 	// Recent holds, per column, the numbers that arrived just before this file. It is used when
 	// rows arrive in small batches.
 	Recent map[string][]float64
-	Keyed  bool // the table has a key, so jump warnings wait in Held for CheckChanges
-	Open   int  // number of rows without a label
+	// Keyed is true if the table has a key column, so a file can update existing rows. Warnings
+	// about jumps in scale are then collected in Held. CheckChanges can replace them by checking
+	// only the new and changed values.
+	Keyed bool
+	Open  int // number of rows without a label
 	// Newest is the latest timestamp in the table's last rows, or zero if unknown.
 	Newest time.Time
-	Daily  bool // the table's last rows fall on several days within a few weeks (not monthly data)
+	// Daily is true if the table's last rows fall on several days within a few weeks. It is false
+	// for monthly data, for example.
+	Daily bool
 
 	Notes  Notes     // result: metadata that the table should store
 	Warned []Warning // result: warnings that did not reject the file
 	Totals int       // result: number of skipped rows of totals
-	Held   []Warning // result: jump warnings that wait for CheckChanges; see Keyed
+	// result: warnings about jumps in scale, deferred to CheckChanges because Keyed is set
+	Held []Warning
 
 	Sheet     string // result: the name of the sheet that was read, if the file is a workbook
 	OnlySheet bool   // result: no other sheet has values, not even a hidden one
@@ -115,8 +121,8 @@ type Review struct {
 	confirmed []Warning // jumps that the node owner has confirmed as correct
 }
 
-// Confirms reports whether the node owner confirmed, for this file, a jump with the same column and
-// direction as a stored warning.
+// Confirms reports whether the node owner's confirmation of this file also covers a stored warning.
+// That is the case if the file has a confirmed jump in scale in the same column and direction.
 func (r *Review) Confirms(stored reasons.Warning) bool {
 	return slices.ContainsFunc(r.confirmed, func(w Warning) bool { return w.ID() == stored })
 }

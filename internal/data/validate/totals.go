@@ -20,14 +20,20 @@ type Totals struct {
 	columns []columnSums
 	rows    int // number of rows other than totals, capped at profiledRows
 	seen    int // number of rows seen
-	last    int // position of the last row; 0 if unknown
+	last    int // row number of the table's last row; 0 if unknown
 	values  []float64
 
-	opening      error     // set if the first row is a total
-	first        []string  // the first row, if it cannot be classified until End
-	wordIsCommon bool      // an ordinary row contained a word such as Total
-	found        int       // number of totals found
-	subtotalBase []float64 // per column, the sum at the last total; used for subtotals
+	opening error // error to return for the first row, if that row is a total
+	// first holds the table's first row if it might be the total of the rows below. End decides
+	// that once all rows have been summed.
+	first []string
+	// wordIsCommon is true if an ordinary row contained a word such as Total. Such words then no
+	// longer count as evidence of a total.
+	wordIsCommon bool
+	found        int // number of totals found
+	// subtotalBase holds each column's running sum at the last row of totals. A later subtotal
+	// covers only the rows since then.
+	subtotalBase []float64
 }
 
 // columnSums holds the running statistics of one column.
@@ -40,9 +46,13 @@ type columnSums struct {
 
 // The score that a row needs to count as a total, and the score that each clue adds.
 const (
-	minEvidence      = 7
-	wordEvidence     = 5 // a cell is only a word like Total ("Colgate Total" adds just gapEvidence)
-	gapEvidence      = 3 // a cell is empty where other rows have a value, or text among numbers
+	minEvidence = 7
+	// wordEvidence is added if a cell holds nothing but a word such as Total. If the cell has other
+	// words too, as in "Colgate Total", only gapEvidence is added.
+	wordEvidence = 5
+	// gapEvidence is added if the row lacks a value that all other rows have, or has text in a
+	// column of numbers.
+	gapEvidence      = 3
 	positionEvidence = 1.5
 )
 
@@ -67,11 +77,13 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	}
 	rest.last = max(0, t.last-1)
 	for _, row := range ahead[1:] {
-		_ = rest.Row(row) // rows of totals are left out of the sums
+		// An error only means that the row is a total, which Row then leaves out of the sums.
+		_ = rest.Row(row)
 	}
 	rest.read(ahead[0])
 	if whole {
-		// if a table has just two equal rows, the second is the total
+		// In a table of just two equal rows, each row is the sum of the other. Treat the first row
+		// as the total only if it has a word such as Total.
 		if rest.rows > 1 || hasTotalWord(ahead[0]) {
 			t.opening = rest.check(ahead[0], true, "below")
 		}
@@ -109,9 +121,9 @@ func (t *Totals) Row(fields []string) error {
 // profiledRows is the number of initial rows used to learn what each column's cells look like.
 const profiledRows = 1000
 
-// skim is the fast path for rows after the first profiledRows. It adds the row to the sums and
-// returns true, or returns false if the row may be a total. It dominates the cost of large files,
-// so it parses only numeric columns.
+// skim is a fast path for large files, which is used after the first profiledRows rows. It parses
+// only the numeric columns. If the row may be a total, skim returns false so that the caller checks
+// it fully. Otherwise it adds the row to the column sums and returns true.
 func (t *Totals) skim(fields []string) bool {
 	if len(fields) < len(t.columns) || t.seen == t.last {
 		return false
@@ -205,12 +217,14 @@ func (t *Totals) add(fields []string) {
 	}
 }
 
-// check returns an error if the row in t.values is a total. The edge argument is true for the
-// table's first or last row. The where argument is "above" or "below", and tells the message where
-// the summed rows are.
+// check returns an error if the row that was parsed into t.values is a total. Set edge to true for
+// the table's first or last row. The last argument is "above" or "below": the position of the
+// summed rows, for use in the error message.
 func (t *Totals) check(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
-	tried, agree := 0, 0 // numbers of columns that were compared, and whose sums match
+	// tried counts the columns that were compared with their sums, and agree counts those that
+	// matched.
+	tried, agree := 0, 0
 	for k := range t.columns {
 		c, x := &t.columns[k], t.values[k]
 		if math.IsNaN(x) || x == 0 || c.n < min(2, max(1, t.rows)) {
@@ -219,7 +233,8 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 		large = large ||
 			c.n >= minDistinct && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
 		e := c.evidence(fields[k], t.comma, 0)
-		if t.found > 0 { // the row may be a subtotal
+		// After an earlier row of totals, this row may be the subtotal of the rows since then.
+		if t.found > 0 {
 			e = max(e, c.evidence(fields[k], t.comma, t.subtotalBase[k]))
 		}
 		tried, agree = tried+1, agree+oneIf(e > 0)
@@ -232,11 +247,15 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 		return nil
 	}
 	if share := float64(agree) / float64(tried); best >= 0 && share < .1 {
-		evidence, others = evidence+math.Log10(share), 0 // with many columns, some match by chance
+		// Fewer than a tenth of the columns match their sums. In a wide table that can happen by
+		// chance, so lower the score.
+		evidence, others = evidence+math.Log10(share), 0
 	}
 	word, gap := !t.wordIsCommon && hasTotalWord(fields), t.gap(fields)
 	alone := word && hasOnlyTotalWord(fields)
-	evidence += others/2 + // halved because columns such as quantity and amount are correlated
+	// Matches in columns other than the best one count only half, because columns such as quantity
+	// and amount are correlated.
+	evidence += others/2 +
 		wordEvidence*float64(oneIf(alone)) + gapEvidence*float64(oneIf(gap || word && !alone)) +
 		positionEvidence*float64(oneIf(edge))
 	switch {
@@ -257,22 +276,31 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	x, decimals, _ := parseLenient(text, comma)
 	sum, unit := c.sum-base, math.Pow10(-decimals)
 	room := unit / 2
-	if decimals > 0 { // the rows may have been rounded after they were summed
+	// The total may have been computed before the rows were rounded, so allow for their accumulated
+	// rounding errors.
+	if decimals > 0 {
 		room *= math.Sqrt(float64(c.n))
 	}
 	room = max(room, 1e-9*math.Abs(x))
-	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 { // numbers of 16 or more digits are ids
+	// A cell is not a total if it differs from the sum, or if it has 16 or more digits, which
+	// suggests an id.
+	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 {
 		return 0
 	}
-	rows := max(1, math.Abs(sum)/c.size*float64(c.n)) // effective row count; lower if signs cancel out
+	// A match is stronger evidence the more rows were summed. Count fewer rows if positive and
+	// negative values cancel out.
+	rows := max(1, math.Abs(sum)/c.size*float64(c.n))
 	digits := math.Log10(math.Abs(x) / (2 * room))
-	if c.n > 1 { // the cell may just repeat the largest value, so count only digits beyond that
+	// If one value dominates the sum, the cell may just repeat that value. So count only the
+	// matching digits that the other values contribute.
+	if c.n > 1 {
 		digits = min(digits, math.Log10((c.size-c.largest)/room))
 	}
 	for round := math.Abs(x); decimals == 0 && round >= 10 && math.Mod(round, 10) == 0; round /= 10 {
 		digits--
 	}
-	// all values are equal, so a match shows only the number of rows
+	// If all values in the column are equal, their sum depends only on the number of rows. Matching
+	// digits are then weak evidence, so limit their score.
 	if c.size >= c.largest*float64(c.n)*(1-1e-9) {
 		digits = min(digits, math.Log10(rows))
 	}
@@ -282,8 +310,9 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	return max(.5, digits+2*math.Log10(rows))
 }
 
-// exceeded looks for a column in which the current row's value (in t.values) is at least the sum of
-// all other rows, of which there must be 50 or more. It returns the column's index, or -1.
+// exceeded returns the index of a column whose value in the current row (t.values) is at least the
+// sum of all other rows. Only columns with 50 or more non-zero numbers are considered. It returns
+// -1 if there is no such column.
 func (t *Totals) exceeded() int {
 	for k, c := range t.columns {
 		if c.n >= 50 && math.Abs(t.values[k]) >= c.size {
@@ -309,9 +338,9 @@ func (t *Totals) gap(fields []string) bool {
 	return false
 }
 
-// zeros reports whether all numbers in the current row (t.values) are 0 although other rows have
-// non-zero numbers. It is also true if they are all 0 and there are no other rows. This is typical
-// of the total for a day without rows, and of a total whose formulas were never calculated.
+// zeros reports whether the current row (t.values) looks like a total of 0. Such rows come from a
+// day without data, or from formulas that were never calculated. The row must have no non-zero
+// number. If there are other rows, at least one of them must have a non-zero number.
 func (t *Totals) zeros() bool {
 	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 }) &&
 		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c columnSums) bool { return c.n > 0 }))

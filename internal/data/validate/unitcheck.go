@@ -5,7 +5,9 @@ import "math"
 // TypicalRange is the typical magnitude of a column's non-zero numbers on other nodes. If the
 // magnitude is uncertain, it lies between Min and Max. A bound of 0 is unknown.
 type TypicalRange struct {
-	Min float64 `json:"Least"` // nodes store these JSON keys on disk
+	// The JSON keys differ from the field names, and must not change because nodes store them on
+	// disk.
+	Min float64 `json:"Least"`
 	Max float64 `json:"Most"`
 }
 
@@ -21,13 +23,15 @@ type UnitCheck struct {
 }
 
 // side tracks the outliers in one direction, either above or below the typical range. An outlier is
-// at least jumpSteps outside that range. A side keeps the runs of consecutive numbers in which
-// outliers outnumber other values by the most (Page's CUSUM, as in the cusum type).
+// a number that is outside that range by a factor of 32 or more (jumpSteps).
+//
+// It also finds the stretches of consecutive numbers in which outliers most outnumber the other
+// values. The method is Page's CUSUM, as in the cusum type.
 type side struct {
-	all, current segment // the whole table, and the current import
-	newest       segment // the segment that ends at the last number
-	imports      segment // the run of imports that ends at the last import
-	best         segment // the run of whole imports in which outliers most outnumber other values
+	all, current segment // all numbers of the table, and those of the current import
+	newest       segment // the most recent numbers, as far back as outliers are the majority
+	imports      segment // the most recent imports, as far back as outliers are the majority
+	best         segment // the consecutive imports in which outliers most outnumber other values
 }
 
 // segment summarises consecutive numbers.
@@ -46,8 +50,8 @@ func (s *segment) add(o segment) {
 	s.lead, s.rises, s.falls = s.lead+o.lead, s.rises+o.rises, s.falls+o.falls
 }
 
-// extend is like add, but resets the segment once its outliers no longer outnumber its other
-// values.
+// extend appends the numbers that o summarises to s. If outliers are then no longer the majority,
+// it empties s, so that a new stretch of outliers can start.
 func (s *segment) extend(o segment) {
 	s.add(o)
 	if s.lead <= 0 {
@@ -91,8 +95,9 @@ func (a *UnitCheck) EndImport() {
 	}
 }
 
-// Check returns a warning, or nil. Call it after the last number. The others argument is the phrase
-// that the message uses for the source of the typical range.
+// Check returns a warning if the column's unit seems to differ from that of the typical range, and
+// otherwise nil. Call it after the last number. The argument names the source of the typical range,
+// for use in the message.
 func (a *UnitCheck) Check(others string) *Warning {
 	a.EndImport()
 	if subject, outliers := a.up.check(); outliers.n > 0 {
@@ -106,8 +111,9 @@ func (a *UnitCheck) Check(others string) *Warning {
 
 func (s *side) check() (subject string, _ segment) {
 	n := float64(s.all.n)
-	// Do not flag the newest numbers if a file merely ends with its most expensive items. In that
-	// case, earlier files have such outliers too, or the rows are sorted.
+	// A file may simply end with its most expensive items, which is not a change of unit. So flag
+	// the newest numbers only if they include at least half of the table's outliers and are not
+	// sorted.
 	newest := 2*s.newest.outliers >= s.all.outliers &&
 		10*min(s.newest.rises, s.newest.falls) > s.newest.rises+s.newest.falls
 	switch {

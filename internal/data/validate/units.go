@@ -17,10 +17,12 @@ type units struct {
 	larger   bool // some number above 1 has no unit
 	marked   bool // the current number has a unit
 
-	// If there are no earlier imports, the file's first unit is expected, and values in other units
-	// are skipped. These fields detect that the first unit was itself the exception. The lead field
-	// is the count of values in the first unit minus the count of skipped values. The other field
-	// is the unit of the last skipped value.
+	// Without earlier imports, a column is expected to use the first unit in the file, and values
+	// in other units are skipped. That first unit may itself be the mistake, which these two fields
+	// detect:
+	//
+	//   - lead is the number of values in the first unit minus the number of skipped values.
+	//   - other is the unit of the last skipped value.
 	lead  int
 	other string
 }
@@ -33,10 +35,10 @@ const (
 	maxUnits = 8
 )
 
-// CheckUnit is like Column.Amount, but also checks the unit at once, so that a bad row can be
-// skipped. The expected unit is that of earlier imports or, if they had none, the first unit in the
-// file's column. If the value has a different unit, CheckUnit returns an error and does not record
-// the value.
+// CheckUnit records the text of an amount, as Column.Amount does, and checks its unit immediately
+// so that a bad row can be skipped. The expected unit is the unit of earlier imports. If they had
+// none, it is the first unit in the file's column. If the value has a different unit, CheckUnit
+// returns an error and does not record the value.
 func (r *Review) CheckUnit(name string, c *Column, line int, text string) error {
 	u, n := &c.units, len(c.units.names)
 	c.Amount(line, text)
@@ -135,10 +137,14 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	switch {
 	case len(known) == 1 && len(names) == 1 && !sameUnit(known[0], names[0]):
 		note.Former = known[0]
-	case len(names) == 0 && u.fraction == 0: // this file has no units, so keep the former unit
+	// This file has no units, so it does not show whether an earlier change of unit was permanent.
+	// Keep the record of the unit before that change.
+	case len(names) == 0 && u.fraction == 0:
 		note.Former = past.former
 	}
-	if u.lead < 0 { // other units are more common, so the first value was the wrong one
+	// Values in other units outnumber those in the file's first unit. The first unit was therefore
+	// the mistake, so warn about it instead.
+	if u.lead < 0 {
 		w := unitWarning(u.names[0], "many other values", u.other)
 		w.Line = u.lines[0]
 		return w

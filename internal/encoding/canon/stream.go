@@ -15,7 +15,7 @@ type stream struct {
 	source     io.Reader
 	remaining  int    // number of bytes not yet read from source
 	window     []byte // backing array of Reader.buf
-	retainable int    // number of bytes that Fixed may still return
+	retainable int    // remaining number of bytes that Bytes, String and Fixed may copy
 }
 
 // NewStream returns a Reader that reads at most size bytes from a stream. An error from the stream

@@ -32,9 +32,9 @@ func (w *writer) unary(n uint64) {
 	w.writeBits(1<<n, uint(n)+1)
 }
 
-// signs writes the signs of the given non-zero values. The first bit is 1 if any value is negative,
-// and only then is it followed by a sign bit for each value. It also replaces each value in the
-// slice with its magnitude minus one.
+// signs writes the signs of the given non-zero values. It first writes one bit that is 1 if any
+// value is negative. Only in that case does it also write a sign bit for each value. As a side
+// effect, it replaces each value in the slice with its magnitude minus one.
 func (w *writer) signs(values []uint64) {
 	var signs [Block / 32]uint64
 	var union uint64

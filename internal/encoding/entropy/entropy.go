@@ -46,7 +46,8 @@ func bitsOf[T int32 | int64]() int {
 // scratch holds the temporary lists for one block. It is allocated on the stack.
 type scratch struct {
 	runs, values [Block]uint64
-	// nested holds the lists inside sparse lists. Each is at most a third as long as its parent.
+	// nested is space for the sparse code, which encodes a list as two shorter lists, recursively.
+	// Each of those lists is at most a third as long as the list that it comes from.
 	nested [Block + 32]uint64
 }
 
@@ -89,7 +90,8 @@ func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
 // len(v).
 func splitRuns[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
 	i := 0
-	// branch-free, because branches would be unpredictable
+	// Record the positions of the non-zero integers, four at a time. The loop avoids testing them
+	// with branches, which the processor could not predict.
 	for ; i+4 <= len(v) && n+4 <= len(runs); i += 4 {
 		four, places, at := v[i:i+4:i+4], runs[n:n+4:n+4], uint64(i)
 		a := boolToInt(four[0] != 0)
@@ -156,11 +158,14 @@ func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 3
 	var at, union uint64
 	values = values[:len(runs)]
 	for i, run := range runs {
-		if at += run; at >= uint64(len(dst)) { // cannot overflow: list values are far below 2^64
+		// The addition cannot overflow, because reader.list returns run lengths far below 2^64.
+		if at += run; at >= uint64(len(dst)) {
 			return false
 		}
 		minus := uint64(signs[uint(i)/32%(Block/32)] >> (uint(i) % 32) & 1)
-		x := values[i] + 1 - minus // the integer if positive, or its bitwise complement if negative
+		// values[i] is the magnitude minus one. So x is the integer itself if it is positive, and
+		// its bitwise complement if it is negative.
+		x := values[i] + 1 - minus
 		union |= x
 		dst[at] = T(x ^ -minus)
 		at++

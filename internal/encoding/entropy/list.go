@@ -8,10 +8,16 @@ import (
 // A list of numbers below 2^63 starts with two bits that select one of these codes. The list's
 // length is not stored, because the reader already knows it.
 const (
-	packed = iota // a six-bit width, then each number in that many bits
-	rice          // k in unary; for each number x, x>>k in unary and its k low bits (Rice 1979)
-	gamma         // k in unary; exponential Golomb codes of order k, for heavy tails (Teuhola 1978)
-	// the count of non-zeros, a list of zero-run lengths, and a list of the values minus one
+	packed = iota // The packed code stores a six-bit width, followed by each number in that many bits.
+	// The Rice code (Rice 1979) stores a parameter k in unary. Each number x follows as x>>k in
+	// unary and then the k low bits of x.
+	rice
+	// The gamma code stores a parameter k in unary, followed by each number as an exponential
+	// Golomb code of order k (Teuhola 1978). It suits heavy-tailed distributions.
+	gamma
+	// The sparse code stores the count of non-zero numbers, followed by two nested lists. The first
+	// holds the number of zeros before each non-zero number. The second holds those numbers minus
+	// one.
 	sparse
 )
 
@@ -94,9 +100,9 @@ func (w *writer) packed(u []uint64, width uint) {
 	}
 }
 
-// rice writes u as Rice codes with parameter k. Like the other loops below, it accumulates several
-// codes in a register. Masking the shift counts does not change them, but lets the compiler omit
-// range checks.
+// rice writes u as Rice codes with parameter k. For speed, it collects several codes in one integer
+// before it writes them, as the other encoding loops do. The "& 63" on shift counts never changes
+// their value, but lets the compiler omit range checks.
 func (w *writer) rice(u []uint64, k uint) {
 	w.unary(uint64(k))
 	var codes uint64
@@ -211,7 +217,9 @@ func (r *reader) rice(u []uint64) {
 		}
 		r.bitOffset += maxBitsPerCall - left
 		if left == maxBitsPerCall {
-			u[i] = r.unary()<<k | r.readBits(k) // cannot overflow: a block has fewer than 2^18 bits
+			// This code is too long for the fast loop above. The shift cannot overflow, because a
+			// unary number is no larger than the block's length, which is below 2^18 bits.
+			u[i] = r.unary()<<k | r.readBits(k)
 			i++
 		}
 	}

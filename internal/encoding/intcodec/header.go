@@ -9,7 +9,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Header has the same fields as fedavg.Header, so the two types are convertible.
+// Header identifies the federation, job, round, attempt and node that an update belongs to. It has
+// the same fields as fedavg.Header, so the two types are convertible.
 type Header struct {
 	Cluster, Job string
 	Round        uint64

@@ -13,8 +13,9 @@ import (
 // Int is the type of integers that can be packed.
 type Int interface{ ~int32 | ~int64 }
 
-// CheckWidth returns an error if packed integers use more bytes each (width) than they need, or if
-// they do not fit in T. The bits argument is the result of Unpack for those integers.
+// CheckWidth validates the number of bytes per integer (width) of a packed vector. It returns an
+// error if a smaller width would hold all the integers, or if one of them does not fit in T. Pass
+// the result of Unpack for that vector as bits.
 func CheckWidth[T Int](width int, bits uint64) error {
 	if width > 1 && bits>>(8*(width-1)-1) == 0 {
 		return fmt.Errorf("integers are encoded in %d bytes each; expected the smallest width that "+
@@ -26,11 +27,13 @@ func CheckWidth[T Int](width int, bits uint64) error {
 	return nil
 }
 
-// BitUnion approximates the result of Unpack for an even number of four-byte integers, without
-// unpacking them. The highest set bit is the same as in Unpack's result, but the lower bits may
-// differ.
+// BitUnion returns a bit mask that is just wide enough for the largest of some packed integers,
+// without unpacking them. body must hold an even number of four-byte integers. The mask has the
+// same highest set bit as the result of Unpack, but the lower bits may differ.
 func BitUnion(body []byte) uint64 {
-	var edges uint64 // marks the positions where a bit differs from the next higher bit
+	// Bit i of edges is set if bits i and i+1 differ in some integer. The highest such position
+	// shows where the sign extension starts.
+	var edges uint64
 	for ; len(body) >= 8; body = body[8:] {
 		pair := binary.LittleEndian.Uint64(body)
 		edges |= pair ^ pair>>1

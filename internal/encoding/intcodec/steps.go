@@ -49,11 +49,12 @@ func StepAtMost(size float64) int32 {
 }
 
 // NearestStep returns the step exponent whose step size is closest to size on a logarithmic scale.
-func NearestStep(size float64) int32 { return StepAtMost(size * 1.0905) } // 2^(1/8)
+// 1.0905 is 2^(1/8), half a step on a logarithmic scale
+func NearestStep(size float64) int32 { return StepAtMost(size * 1.0905) }
 
-// CheckStep returns an error if a new step exponent (in next) is out of range, or too far from the
-// previous round's exponent (in before). Pass an empty before slice if the previous round used
-// FirstStep.
+// CheckStep validates a round's step exponents (next) against those of the previous round (before).
+// It returns an error if an exponent is out of range or has changed too much. If the previous round
+// used FirstStep, pass an empty slice as the first argument.
 func CheckStep(before, next []int32) error {
 	if len(before) > 0 && len(next) != len(before) {
 		return fmt.Errorf("got %d step sizes, but the previous round had %d", len(next), len(before))

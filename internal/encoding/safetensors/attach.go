@@ -74,7 +74,8 @@ func Detach(file []byte) (original []byte, attachments map[string][]byte, _ erro
 			original = file[min(cap(file)-cap(t.Body), len(file)):]
 		}
 	}
-	// Other programs read the outer header, so it must be consistent with the original header.
+	// Other programs read only the outer file's header, so that header must agree with the embedded
+	// original one. To check this, rebuild the outer header and compare it with the file's.
 	again, err := attachedParts(original, attachments)
 	if err != nil || !bytes.Equal(again[0][8:], f.Header) {
 		return nil, nil, fmt.Errorf("read attachments: %w",

@@ -52,8 +52,9 @@ func (f *File) CheckCanonical(frozen ...string) error {
 				"dimensions", t.Name, t.Shape)
 		}
 	}
-	// The header gives each tensor's position, and the tensors fill the file, so comparing the
-	// headers is enough.
+	// Encode the tensors again and compare the result with the file. Comparing the headers is
+	// enough, because a header gives each tensor's position and the tensors fill the rest of the
+	// file.
 	again, err := canonical(f.Metadata[Key], slices.Clone(f.Tensors), frozen)
 	if err != nil || !bytes.Equal(again[0][8:], f.Header) {
 		return errors.New("the file is not in canonical form: tensors must be aligned and sorted by " +

@@ -18,7 +18,9 @@ const reservedBytes = 64 << 20
 func Check(dir string, bytes uint64) error {
 	size, free, err := Of(dir)
 	if err != nil {
-		return nil // free space is unknown; the write itself fails if the disk is full
+		// The free space is unknown, so allow the write. It will fail by itself if the disk is
+		// full.
+		return nil
 	}
 	keep := min(reservedBytes, size/10)
 	if free < keep+bytes {

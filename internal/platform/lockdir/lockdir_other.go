@@ -10,5 +10,6 @@ func Lock(string) (unlock func(), err error) { return nil, ErrUnsupported }
 // LockDir succeeds without locking anything, because this platform does not support locks.
 func LockDir(string) (unlock func(), err error) { return func() {}, nil }
 
-// Release does nothing: only on Unix does a child process share a lock.
+// Release does nothing on this platform. It is needed only on Unix, where a child process can keep
+// a closed file locked.
 func Release(*os.File) {}

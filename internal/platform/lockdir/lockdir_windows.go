@@ -38,7 +38,9 @@ func Lock(path string) (unlock func(), err error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return sync.OnceFunc(func() {
-		_ = windows.UnlockFileEx(h, 0, 1, 0, at) // closing also unlocks, but possibly after a delay
+		// Unlock explicitly, because Windows may release the lock of a closed file only after a
+		// delay.
+		_ = windows.UnlockFileEx(h, 0, 1, 0, at)
 		_ = f.Close()
 	}), nil
 }
@@ -52,5 +54,6 @@ func LockDir(dir string) (unlock func(), err error) {
 	return unlock, err
 }
 
-// Release does nothing: only on Unix does a child process share a lock.
+// Release does nothing on Windows. It is needed only on Unix, where a child process can keep a
+// closed file locked.
 func Release(*os.File) {}

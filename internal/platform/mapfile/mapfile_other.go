@@ -8,7 +8,8 @@ import (
 )
 
 func mapWhole(f *os.File, size int) ([]byte, error) {
-	b := make([]byte, size, max(size, 16)) // smaller allocations may not be 8-byte aligned
+	// Allocate at least 16 bytes, because a smaller allocation may not be aligned to 8 bytes.
+	b := make([]byte, size, max(size, 16))
 	_, err := io.ReadFull(f, b)
 	return b, err
 }

@@ -11,7 +11,8 @@ func mapWhole(f *os.File, size int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer syscall.CloseHandle(h) // the view keeps the mapping alive
+	// The mapped memory stays valid after this handle is closed, until it is unmapped.
+	defer syscall.CloseHandle(h)
 	address, err := syscall.MapViewOfFile(h, syscall.FILE_MAP_READ, 0, 0, uintptr(size))
 	if err != nil {
 		return nil, err

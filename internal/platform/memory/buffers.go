@@ -34,7 +34,9 @@ func Buffer(n int) []byte {
 	}
 	Release(n)
 	if n >= minPooledBytes {
-		n += min(n/64, minPooledBytes) // leave space for encryption overhead on reuse
+		// Allocate a little extra, so that the buffer can later be reused for an encrypted copy of
+		// the data, which is slightly larger.
+		n += min(n/64, minPooledBytes)
 	}
 	return Make[byte](n)[:0]
 }
@@ -54,9 +56,13 @@ func Make[T byte | float32 | int64](n int) []T {
 func takePooled(n int) (best []byte) {
 	pool.Lock()
 	defer pool.Unlock()
-	at, waste := -1, n/2 // limit unused capacity: callers' memory limits count only n bytes
+	// waste is the maximum unused capacity that is accepted. It is limited because callers count
+	// only the n requested bytes against their memory limits.
+	at, waste := -1, n/2
 	if n >= LargeBytes {
-		waste = 2 * min(n, math.MaxInt/2) // lets an update payload reuse its model's buffer
+		// For large requests, accept a buffer of up to three times the size. An update's payload
+		// can then reuse the buffer that held the model.
+		waste = 2 * min(n, math.MaxInt/2)
 	}
 	for i, p := range pool.all {
 		if b := p.Value(); b != nil && cap(*b) >= n && cap(*b)-n <= waste &&

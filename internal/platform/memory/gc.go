@@ -40,7 +40,8 @@ func paceAfterCollection(percent int) {
 		metrics.Read(heap)
 		now := gcPercent(heap[0].Value.Uint64(), heap[1].Value.Uint64())
 		if now < was-was/8 || now > was+was/8 || now == 100 && was != 100 {
-			debug.SetGCPercent(now) // stops the world, so small changes are skipped
+			// SetGCPercent briefly pauses all goroutines, so it is not called for small changes.
+			debug.SetGCPercent(now)
 			was = now
 		}
 		paceAfterCollection(was)

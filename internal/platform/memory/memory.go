@@ -27,7 +27,9 @@ func Fits(bytes int64) (ok bool, limit int64) {
 	if limit = headroom(os.DirFS("/")); bytes <= limit {
 		return true, limit
 	}
-	runtime.GC() // the system counts idle heap memory as used
+	// The operating system counts the free parts of Go's heap as used, although Go can reuse them.
+	// Collect garbage, and then add the free heap memory to the limit.
+	runtime.GC()
 	var heap runtime.MemStats
 	runtime.ReadMemStats(&heap)
 	limit = min(max(limit, 0)+int64(heap.HeapIdle), total(os.DirFS("/")))
@@ -75,7 +77,8 @@ const unlimited = 1 << 60
 
 // readNumber returns the number that follows key in a file, or fallback if there is none.
 func readNumber(root fs.FS, file, key string, fallback int64) int64 {
-	b, _ := fs.ReadFile(root, file) // these files exist only on Linux
+	// The files exist only on Linux. On other systems b is empty, so the fallback is returned.
+	b, _ := fs.ReadFile(root, file)
 	_, rest, _ := strings.Cut(string(b), key)
 	if words := strings.Fields(rest); len(words) > 0 {
 		if n, err := strconv.ParseInt(words[0], 10, 64); err == nil {

@@ -13,7 +13,8 @@ func prefaultPages(start unsafe.Pointer, bytes uintptr) {
 	const huge = 2 << 20
 	skip := -uintptr(start) % huge
 	whole := unsafe.Slice((*byte)(unsafe.Add(start, skip)), (bytes-skip)/huge*huge)
-	// MADV_NOHUGEPAGE stops later small allocations in this range from using huge pages.
+	// Enable huge pages, map the range, and then disable huge pages again. The last step stops
+	// later small allocations in this range from using huge pages.
 	for _, advice := range []int{unix.MADV_HUGEPAGE, unix.MADV_POPULATE_WRITE, unix.MADV_NOHUGEPAGE} {
 		_ = unix.Madvise(whole, advice)
 	}

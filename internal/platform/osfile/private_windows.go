@@ -39,7 +39,9 @@ func MkdirAll(path string) error {
 	path = filepath.Clean(path)
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {
-		return os.MkdirAll(path, 0o700) // the path exists, or os.MkdirAll reports the error
+		// There is no directory to create: either the path exists or it cannot be used. Let
+		// os.MkdirAll return the appropriate result.
+		return os.MkdirAll(path, 0o700)
 	}
 	if err := MkdirAll(parent); err != nil {
 		return err
@@ -70,7 +72,8 @@ func restrict(path string) error {
 		return err
 	}
 	h, err := windows.CreateFile(name, windows.READ_CONTROL|windows.WRITE_DAC, shareAll, nil,
-		windows.OPEN_EXISTING, windows.FILE_FLAG_OPEN_REPARSE_POINT, 0) // a socket is a reparse point
+		// Windows stores a socket file as a reparse point
+		windows.OPEN_EXISTING, windows.FILE_FLAG_OPEN_REPARSE_POINT, 0)
 	if err != nil {
 		return err
 	}

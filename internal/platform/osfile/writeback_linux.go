@@ -9,5 +9,6 @@ import (
 // StartSync starts writing f's dirty pages to disk without waiting, so that a later Sync is faster.
 // It does not guarantee durability.
 func StartSync(f *os.File) {
-	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) // Sync reports any error
+	// An error is ignored here, because the later call to Sync reports any failure to write.
+	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
 }

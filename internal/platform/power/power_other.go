@@ -27,7 +27,9 @@ func onBattery(dir string) (bool, error) {
 			b, _ := os.ReadFile(filepath.Join(dir, e.Name(), file))
 			return strings.TrimSpace(string(b))
 		}
-		if read("scope") == "Device" { // a peripheral's battery, such as a mouse
+		// Skip the batteries of peripherals, such as a mouse, because they do not power the
+		// machine.
+		if read("scope") == "Device" {
 			continue
 		}
 		switch read("type") {

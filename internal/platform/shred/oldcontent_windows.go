@@ -37,8 +37,8 @@ func Sweep(path string) error {
 	} else if err != nil {
 		return err
 	}
-	// If the file has not been replaced yet, the link points to the keys that are still in use, so
-	// it must not be overwritten.
+	// The crash may have happened before the key file was replaced. The link then still points to
+	// the keys that are in use, so remove it without overwriting its content.
 	now, unread := os.ReadFile(path)
 	if unread != nil || string(old) == string(now) {
 		return os.Remove(linkOf(path))

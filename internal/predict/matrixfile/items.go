@@ -115,7 +115,9 @@ func linesOf(file []byte) (lines, error) {
 	}
 	r := csv.NewReader(bytes.NewReader(file))
 	r.ReuseRecord = true
-	var joined []string // one string per line; one per field would use several times the file's size
+	// Store each line as one string. A separate string for each field would use several times as
+	// much memory as the file.
+	var joined []string
 	for {
 		fields, err := r.Read()
 		if errors.Is(err, io.EOF) {
@@ -193,8 +195,8 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 	const sampleLines = 100
 	width := len(all.at(first))
 	k, dense := width/2, width == int(c.Max)+1
-	// front is true while the first half of each line may hold the items, and back is the same for
-	// the second half.
+	// A line may list k items and then their k scores, or the scores first. front stays true while
+	// the first half of every sampled line could be items. back does the same for the second half.
 	front, back := width%2 == 0, width%2 == 0
 	for i := first; i < min(all.n, first+sampleLines); i++ {
 		line := all.at(i)
@@ -215,9 +217,9 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 		"id from 0 to %d", format.Count(width, "value"), int(c.Max))
 }
 
-// onlyItems reports whether the lines in the range [from, to) contain only distinct items, padded
-// with 0 or -1, and no scores. Integer scores such as ranks or counts look like items, but can be
-// recognised because they decrease along every line.
+// onlyItems detects a file that lists items but no scores. It reports whether the lines with an
+// index in [from, to) contain only distinct items, optionally padded with 0 or -1. Integer scores,
+// such as counts, can look like items. They are recognised because they decrease along every line.
 func (c catalogue) onlyItems(all lines, from, to int) bool {
 	k, longest := len(all.at(from))/2, 0
 	falling := func(a, b cell) int { return cmp.Compare(b.number, a.number) }
@@ -241,9 +243,9 @@ func (c catalogue) onlyItems(all lines, from, to int) bool {
 	return longest > k && !frontFalls && !backFalls
 }
 
-// mayBeItems reports whether all cells are names or integers. Pass true for orScores if the line
-// has the right length to hold one score for every id. The cells must then also be distinct to
-// count as items.
+// mayBeItems reports whether the cells could be a list of items, that is, whether they are all
+// names or integers. A line of the right length could instead hold one score for every id. Set
+// orScores to true for such a line; the cells must then also be distinct.
 func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	seen := map[cell]bool{}
 	for _, x := range cells {

@@ -24,8 +24,10 @@ import (
 // length.
 type Matrix struct {
 	Header []string // nil if the file has no header
-	first  []string // first line of a CSV file, in case it is a numeric header
-	Rows   [][]float32
+	// first holds the text of a CSV file's first line. A header of numbers is parsed as a row at
+	// first, and TakeHeader needs the text to turn it into the header.
+	first []string
+	Rows  [][]float32
 }
 
 // maxBytes is the maximum size of a predictions file.

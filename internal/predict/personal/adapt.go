@@ -13,9 +13,9 @@ import (
 // docs/explanation/personal-models.md describes the method that these constants configure.
 const (
 	residualTrees = 20
-	// If there are fewer than minValidationRows validation rows, the scale factor of the residual
-	// trees is also cross-validated on the training rows. folds is the number of folds for that
-	// cross-validation.
+	// The output of the residual trees is multiplied by a scale factor, which is selected on the
+	// validation rows. If there are fewer than minValidationRows of them, cross-validation on the
+	// training rows is used as well. folds is the number of folds for that cross-validation.
 	minValidationRows = 1000
 	folds             = 3
 )
@@ -73,7 +73,8 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		grow(b, residualTrees)
 		outOfFold.addOutOfFold(b, e.train.margins)
 	}
-	// Skip the local trees if there are no validation rows, because they would get zero weight.
+	// The local trees are trained from scratch, and their weight is selected on the validation
+	// rows. Without validation rows that weight would be 0, so do not train them.
 	if len(e.columns) > 0 && e.label.effectiveRows(validation.y) > 0 {
 		m.Local.Start = e.label.baselineMargins(train.y)
 		m.Local.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,

@@ -24,11 +24,12 @@ const (
 	minChildWeight = 1
 	// maxLeafValues bounds a tree's size, so labels with many classes get shallower trees.
 	maxLeafValues = 2048
-	// maxColumns limits the number of columns that a tree may split on. maxHistograms limits that
-	// number times the number of margins (raw outputs per row; see label).
+	// maxColumns limits the number of columns that a tree may split on. A tree needs one histogram
+	// for each pair of a column and a raw model output (margin), and maxHistograms limits the
+	// number of those pairs.
 	maxColumns, maxHistograms = 64, 256
-	// maxTreeWork limits the product of the numbers of rows, columns and margins for one tree.
-	// Above the limit, the tree is trained on a sample of the rows.
+	// maxTreeWork limits the cost of growing one tree, measured as rows × columns × raw model
+	// outputs. Above the limit, the tree is trained on a sample of the rows.
 	maxTreeWork = 1 << 20
 )
 
@@ -54,25 +55,28 @@ func (g treeParams) bytes(l label, columns, trees int) int64 {
 }
 
 // booster grows trees by Newton steps on histograms, like XGBoost (Chen and Guestrin, 2016), but
-// with a vector in each leaf. The federated tree trainer cannot be reused for this. It works on
-// integer sums over several rounds, and cannot start from another model's raw outputs (margins).
+// with a vector in each leaf.
+//
+// choir's federated tree training cannot be reused here. That code works on integer sums over
+// several rounds, and cannot start from another model's raw outputs (margins).
 type booster struct {
 	treeParams
 	label     label
 	columns   []column
 	rows      *binned
-	margins   []float32 // current margins of the rows, including all trees grown so far
+	margins   []float32 // raw outputs for each row, including all trees grown so far
 	rng       *rand.Rand
 	isHeldOut func(row int) bool // reports whether a row is excluded from training; may be nil
 
 	order          []int32    // indices of the rows sampled for the current tree
 	used           []int      // columns sampled for the current tree
-	gradients      []gradient // indexed by row and margin
+	gradients      []gradient // indexed by row, then by raw model output (margin)
 	freeHistograms [][]gradient
 	tree           tree
 }
 
-// newBooster returns a booster that takes ownership of margins and updates them in place.
+// newBooster returns a booster that continues from the given raw model outputs (margins) of the
+// rows. It updates that slice in place as it adds trees.
 func newBooster(g treeParams, l label, columns []column, rows *binned, margins []float32) *booster {
 	g.depth = g.depthFor(l)
 	return &booster{treeParams: g, label: l, columns: columns, rows: rows, margins: margins,
@@ -80,7 +84,7 @@ func newBooster(g treeParams, l label, columns []column, rows *binned, margins [
 		order: make([]int32, 0, len(rows.y))}
 }
 
-// next grows one tree and adds its predictions to the margins.
+// next grows one tree and adds its predictions to the raw outputs of all rows (b.margins).
 func (b *booster) next() tree {
 	k, n := b.label.Margins, len(b.rows.y)
 	columns := b.columnsFor(b.label, len(b.columns))
@@ -104,8 +108,9 @@ func (b *booster) next() tree {
 	return tree{slices.Clone(b.tree.Nodes), slices.Clone(b.tree.Values)}
 }
 
-// grow turns the tree node with the given index into a split or a leaf. It takes ownership of the
-// histogram, which is nil if depth is 0.
+// grow builds the subtree at the tree node with index at. The node becomes a leaf if depth is 0 or
+// no split reduces the loss. The caller must not use the gradient histogram afterwards; it is nil
+// if depth is 0.
 func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth int) {
 	var best split
 	if depth > 0 {
@@ -125,7 +130,9 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	parts := b.partition(rows, best)
 	subtractGradients(sum, best.sum)
 	var histograms [2][]gradient
-	if depth > 1 { // get the larger child's histogram by subtraction
+	// The children may be split again, so they need histograms. Compute only the smaller child's
+	// from its rows, and subtract it from the parent's to get the larger child's.
+	if depth > 1 {
 		small := 0
 		if len(parts[1]) < len(parts[0]) {
 			small = 1
@@ -149,8 +156,8 @@ func (b *booster) partition(rows []int32, s split) [2][]int32 {
 	return [2][]int32{rows[:left], rows[left:]}
 }
 
-// histogram sums the gradients of the rows. The result is indexed by sampled column, bin and
-// margin.
+// histogram sums the gradients of the rows in each bin. The result is indexed by sampled column,
+// then by bin, then by raw model output (margin).
 func (b *booster) histogram(rows []int32) (h []gradient) {
 	k := b.label.Margins
 	if n := len(b.freeHistograms); n > 0 {
@@ -161,7 +168,8 @@ func (b *booster) histogram(rows []int32) (h []gradient) {
 	}
 	for _, row := range rows {
 		bins, s := b.rows.bins(int(row)), b.gradients[int(row)*k:][:k]
-		if k == 1 { // fast path for the common case, three times as fast
+		// Most models have a single raw output. This special case for them is three times as fast.
+		if k == 1 {
 			one := s[0]
 			for j, c := range b.used {
 				to := &h[j*binCount+int(bins[c])]
@@ -199,7 +207,8 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 	for _, s := range sum {
 		best.gain += s.g * s.g / (s.h + b.penalty)
 	}
-	best.gain *= 1 + 1e-5 // ignore gains that are only rounding error
+	// A split must beat the score of the unsplit node by more than a rounding error.
+	best.gain *= 1 + 1e-5
 	try := func(j int, h []gradient, order []uint8) {
 		clear(right)
 		var bins uint64
@@ -219,8 +228,9 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 			try(j, h, b.byValue(order[:0], h, len(c.Values)+1))
 			continue
 		}
-		// Scan from the highest bin down, with missing values on the left. If there are missing
-		// values, scan again with them on the right.
+		// Try every threshold of a numeric column, by moving its bins to the right child from the
+		// highest bin down. Missing values (bin 0) stay in the left child. If there are any, try
+		// again with them in the right child.
 		descending := append(order[:0], 0)
 		for bin := len(c.Values) + 1; bin > 0; bin-- {
 			descending = append(descending, uint8(bin))
@@ -234,7 +244,7 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 }
 
 // gain returns the score of a split, which is higher the better the two children fit their rows. It
-// returns 0 if either child is below minChildWeight.
+// returns 0 if either child's sum of second derivatives is below minChildWeight.
 func (b *booster) gain(sum, right []gradient) (gain float32) {
 	var weights [2]float32
 	for i, r := range right {
@@ -248,9 +258,9 @@ func (b *booster) gain(sum, right []gradient) (gain float32) {
 	return gain
 }
 
-// byValue appends the non-empty bins of a categorical column to order, sorted by the leaf value
-// that each would get (Fisher, 1958). If there are several margins, it sorts by the margin with the
-// highest gain.
+// byValue sorts the non-empty bins of a categorical column by the leaf value that each would get,
+// and appends them to order. Only splits along that order then need to be tried (Fisher, 1958). If
+// the model has several raw outputs (margins), it sorts by the one with the highest gain.
 func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
 	k, margin, maxGain := b.label.Margins, 0, float32(0)
 	for m := 0; m < k && k > 1; m++ {
@@ -265,7 +275,8 @@ func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
 	}
 	var values [binCount]float32
 	for bin := range bins {
-		// smaller sums are rounding error from histogram subtraction
+		// Skip empty bins. Their sums may not be exactly 0, because subtracting histograms leaves
+		// rounding errors.
 		if hessianSum(h[bin*k:][:k]) > 1e-4 {
 			s := h[bin*k+margin]
 			order, values[bin] = append(order, uint8(bin)), s.g/(s.h+b.penalty)

@@ -87,8 +87,8 @@ func (c *column) fitBins(sample []float32) {
 		slices.Sort(c.Values)
 		return
 	}
-	// Close each bin once it holds an equal share of the remaining rows, so that a frequent value
-	// uses only one bin.
+	// Give each bin an equal share of the rows that are not in an earlier bin. A very frequent
+	// value then fills one bin, and the other bins are spread over the remaining values.
 	left, filled := len(sample), 0
 	for i, r := range runs {
 		free := binCount - 1 - len(c.Values)

@@ -15,7 +15,7 @@ type Examples struct {
 	label             label
 	columns           []column
 	train, validation dataset
-	folds             []uint8   // fold of each validation row
+	folds             []uint8   // cross-validation fold (0 or 1) of each validation row
 	features          []float32 // scratch buffer
 }
 
@@ -23,7 +23,7 @@ type Examples struct {
 type dataset struct {
 	values  []float32 // indexed by row and column
 	y       []float32
-	margins []float32 // margins predicted by the release
+	margins []float32 // the release's raw outputs for each row, such as logits
 }
 
 // NewExamples returns an empty set of examples for a release. SupportsModel must be true for the

@@ -1,9 +1,12 @@
 package personal
 
-// forest is a sum of trees. Each leaf has one value per margin, so all classes share the same
-// trees, and the number of trees to traverse does not depend on the number of classes.
+// forest is a sum of trees. Each leaf has one value for every raw model output (margin), so all
+// classes share the same trees. The number of trees to traverse therefore does not depend on the
+// number of classes.
 type forest struct {
-	Start []float32 // initial margins; nil if the release's margins are used
+	// Start holds the raw outputs to which the trees are added. It is nil if the trees are added to
+	// the release's outputs instead.
+	Start []float32
 	Trees []tree
 }
 
@@ -17,11 +20,13 @@ type tree struct {
 type node struct {
 	Right  uint64 `json:"r,omitempty"` // bit set of the bins that go to the right child; 0 in a leaf
 	Column int32  `json:"c,omitempty"`
-	Next   int32  `json:"n,omitempty"` // index of the left child, or of a leaf's first value
+	// In a split, Next is the index of the left child, and the right child follows it. In a leaf,
+	// Next is the index of the leaf's first value in tree.Values.
+	Next int32 `json:"n,omitempty"`
 }
 
-// add adds the forest's predictions to the margins of one row. The trees argument is the number of
-// trees to use, counted from the first.
+// add adds the predictions of the forest's first trees to the raw outputs (margins) of one row. The
+// last argument is the number of trees to use.
 func (f *forest) add(margins []float32, bins []uint8, trees int) {
 	for i := range f.Trees[:trees] {
 		f.Trees[i].add(margins, bins)

@@ -30,8 +30,8 @@ func (l label) outputsMatch() bool {
 	return l.Outputs == l.Margins || l.Kind == schemas.Numeric && l.Outputs == model.WindowOutputs
 }
 
-// write copies margins into one row of outputs. A prediction interval is shifted by the same amount
-// as the predicted value.
+// write stores adjusted raw outputs (margins) in one row of model outputs. If the row has a
+// prediction interval, write shifts it by the same amount as the predicted value.
 func (l label) write(out, margins []float32) {
 	for i := l.Margins; i < len(out); i++ {
 		out[i] += margins[0] - out[0]
@@ -39,8 +39,8 @@ func (l label) write(out, margins []float32) {
 	copy(out, margins)
 }
 
-// activate converts margins to probabilities in place. It leaves the margin of a numeric label
-// unchanged.
+// activate converts raw outputs (logits) to probabilities in place. It does nothing for a numeric
+// label.
 func (l label) activate(z []float32) {
 	switch l.Kind {
 	case schemas.Boolean:
@@ -62,8 +62,9 @@ const minProbability float32 = 1e-7
 
 func logOf(p float32) float64 { return math.Log(float64(max(p, minProbability))) }
 
-// mix blends two predictions that are given as margins, a and b. It computes the weighted mean of
-// the predictions, converts it back to margins and stores them in a. It also overwrites b.
+// mix blends two predictions, a and b, that are given as raw outputs such as logits. It takes the
+// weighted mean of their probabilities or predicted numbers, converts it back to raw outputs, and
+// stores the result in a. It also overwrites b.
 func (l label) mix(a, b []float32, weightOfB float32) {
 	l.activate(a)
 	l.activate(b)
@@ -79,8 +80,8 @@ func (l label) mix(a, b []float32, weightOfB float32) {
 	}
 }
 
-// predictionFor returns the value that the loss depends on: the predicted number, or the predicted
-// probability of the true class. It overwrites the margins z.
+// predictionFor converts the raw outputs z to the value that the loss depends on: the predicted
+// number, or the predicted probability of the true class y. It overwrites z.
 func (l label) predictionFor(z []float32, y float32) float32 {
 	l.activate(z)
 	switch {
@@ -100,8 +101,8 @@ func (l label) loss(prediction, y float32) float64 {
 	return eval.ClippedLogLoss(float64(prediction), float64(minProbability))
 }
 
-// gradients writes the first and second derivative of the loss with respect to each margin. p is a
-// scratch buffer.
+// gradients computes the first and second derivative of one row's loss with respect to each raw
+// output (margin), and stores them in its first argument. p is a scratch buffer.
 func (l label) gradients(to []gradient, margins, p []float32, y float32) {
 	if l.Kind == schemas.Numeric {
 		to[0] = gradient{margins[0] - y, 1}
@@ -119,7 +120,8 @@ func (l label) gradients(to []gradient, margins, p []float32, y float32) {
 	to[int(y)].g--
 }
 
-// baselineMargins returns the margins of the best constant prediction for the labels y.
+// baselineMargins returns the best constant prediction for the labels y, as raw outputs: the mean
+// for a numeric label, and logits otherwise.
 func (l label) baselineMargins(y []float32) []float32 {
 	b := l.baseline(y)
 	if l.Kind == schemas.Numeric {

@@ -25,11 +25,14 @@ import (
 type Model struct {
 	Label    label
 	Columns  []column
-	Residual forest `json:"Top"` // added to the release's outputs
-	Local    forest `json:"Own"` // trained from scratch on the node's rows
-	Served   blend  // used for serving; selected on all validation rows
-	// ByFold holds one blend for each of the two folds of the validation rows (see Fold). The blend
-	// for a fold is selected on the rows of the other fold.
+	Residual forest `json:"Top"` // trees whose predictions are added to the release's outputs
+	Local    forest `json:"Own"` // trees that are trained from scratch on the node's rows
+	// Served holds the weights that combine the release and both forests when predictions are
+	// served. They are selected on all validation rows.
+	Served blend
+	// ByFold holds the weights that are used to evaluate the model on its own validation rows.
+	// Those rows are split into two folds (see Fold). The weights for each fold are selected on the
+	// other fold.
 	ByFold [2]blend `json:"Unchosen"`
 }
 
@@ -60,9 +63,9 @@ func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
 	m.adjust(rows, outputs, func(schemas.Row) blend { return m.Served })
 }
 
-// AdjustCrossValidated is like Adjust, but is meant for evaluation on the validation rows. Each row
-// uses the blend selected on the other fold, so no row influences its own prediction (two-fold
-// cross-validation).
+// AdjustCrossValidated is like Adjust, but is meant for evaluation on the validation rows. Those
+// rows are split into two folds, and each row is predicted with weights that were selected on the
+// other fold. So no row influences its own prediction (two-fold cross-validation).
 func (m *Model) AdjustCrossValidated(rows []schemas.Row, outputs []float32) {
 	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.ByFold[Fold(row)] })
 }
@@ -89,8 +92,8 @@ func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schem
 	}
 }
 
-// stepFrom computes to = shared + step × trees, where shared holds the release's margins and trees
-// the outputs of the residual trees.
+// stepFrom adds the scaled outputs of the residual trees to the release's raw outputs (shared). For
+// each i, it sets to[i] = shared[i] + step*trees[i].
 func stepFrom(to, shared, trees []float32, step float32) {
 	for i := range to {
 		to[i] = shared[i] + step*trees[i]
@@ -101,7 +104,9 @@ func stepFrom(to, shared, trees []float32, step float32) {
 func Fold(row schemas.Row) int {
 	var h uint64
 	for _, v := range row {
-		if math.IsNaN(v) { // the bit pattern of NaN differs between processors
+		// The bit pattern of NaN differs between processors. Hash a fixed value instead, so that a
+		// row gets the same fold on every machine.
+		if math.IsNaN(v) {
 			v = -1
 		}
 		h = (h ^ math.Float64bits(v)) * 0x9e3779b97f4a7c15

@@ -13,26 +13,29 @@ const (
 	// candidates that start at 0. These constants are the number of candidates and their spacing.
 	steps    = 9
 	stepSize = .25
-	// The step has a normal prior with this mean and standard deviation.
+	// The scale factor of the residual trees has a normal prior with this mean and standard
+	// deviation.
 	priorStepMean, priorStepStdDev = .5, .5
-	// If the selected step raises the validation loss by overruleZScore standard errors, the step
-	// is selected again on the validation rows only.
+	// The scale factor of the residual trees may be selected partly on training rows, which can be
+	// outdated. If the selected factor makes the validation loss worse than the release's by
+	// overruleZScore standard errors, it is selected again on the validation rows only.
 	overruleZScore = 2
-	// halfWeightRows controls how much the local trees' weight is reduced when there are few
-	// validation rows. With this many effective rows, the weight is half of the one that minimises
-	// the validation loss.
+	// With few validation rows, the best weight for the local trees is uncertain, so it is reduced.
+	// It is multiplied by n/(n+halfWeightRows), where n is the effective number of validation rows.
 	halfWeightRows = 100
-	// If there are at least minTestRows effective validation rows, the reduction of the local
-	// trees' weight is limited. It may raise the loss by at most shrinkageZScore standard errors
-	// above the minimum. This corresponds to three standard errors of the weight itself.
+	// Reducing the weight of the local trees raises the validation loss. With at least minTestRows
+	// effective validation rows, that rise is limited to shrinkageZScore standard errors. This
+	// corresponds to three standard errors of the weight itself.
 	minTestRows, shrinkageZScore = 20, 1.5
 )
 
-// heldOut holds each component's prediction for one held-out row; see label.predictionFor.
+// heldOut holds the candidate predictions for one row that was not used for training. There is one
+// for each scale factor of the residual trees, and one for each number of local trees. Each is a
+// predicted number or the probability of the true class.
 type heldOut struct {
 	y        float32
 	residual [steps]float32
-	local    [5]float32 // indexed like localTreeCounts
+	local    [5]float32 // one prediction for each number of trees in localTreeCounts
 }
 
 // scoreSteps records the row's prediction for each candidate scale factor (step) of the residual
@@ -45,7 +48,7 @@ func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 }
 
 // predictHeldOut returns the predictions of the residual trees and the local trees for each row.
-// The shared argument holds the release's margins for these rows.
+// The last argument holds the release's raw outputs for these rows.
 func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 	k, all := m.Label.Margins, make([]heldOut, len(rows.y))
 	sum, z, counts := make([]float32, k), make([]float32, k), localTreeCounts()
@@ -81,8 +84,9 @@ func (s *stepLosses) add(l label, a *heldOut) {
 	}
 }
 
-// addOutOfFold adds the losses of the rows that the booster excluded from training. The shared
-// argument holds the release's margins, from which the booster started.
+// addOutOfFold adds the losses of the rows that the booster excluded from training, for
+// cross-validation. The last argument holds the release's raw outputs, from which the booster
+// started.
 func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
 	k := b.label.Margins
 	trees, z := make([]float32, k), make([]float32, k)
@@ -113,8 +117,9 @@ func (s *stepLosses) mapStep(l label) int {
 	})
 }
 
-// selectBlend returns the best blend for the given validation rows. outOfFold holds the
-// cross-validated losses of the training rows.
+// selectBlend selects the scale factor of the residual trees, and the number and weight of the
+// local trees, on the given validation rows. outOfFold holds the cross-validated losses of the
+// training rows, which also count towards the scale factor.
 func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	var newest stepLosses
 	y := make([]float32, len(rows))
@@ -127,7 +132,9 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	stepped := func(step int) blendPrediction {
 		return func(a *heldOut) float32 { return a.residual[step] }
 	}
-	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) { // the training rows are outdated
+	// If the selected scale factor is clearly worse on the validation rows than no residual trees
+	// at all, the training rows are outdated. Select it again on the validation rows only.
+	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) {
 		step = argmin(steps, func(i int) float64 { return newest.sums[i] })
 	}
 	b := blend{Step: float32(step) * stepSize}
@@ -137,7 +144,8 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	return b
 }
 
-// A blendPrediction returns the prediction of one candidate blend for a held-out row.
+// A blendPrediction returns the prediction for a held-out row under one candidate choice of scale
+// factor, local trees and weight.
 type blendPrediction func(*heldOut) float32
 
 // selectLocalWeight selects the number of local trees and their weight.
@@ -171,8 +179,8 @@ func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {
 	return sum
 }
 
-// isWorse reports whether the loss of the first blend exceeds the loss of the second by zScore
-// standard errors.
+// isWorse compares two candidate ways of predicting the rows. It reports whether the loss of the
+// first exceeds the loss of the second by zScore standard errors.
 func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float64) bool {
 	var rise eval.Sample
 	for i := range rows {

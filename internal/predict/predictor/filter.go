@@ -12,9 +12,9 @@ const (
 	Candidates = "candidates"
 )
 
-// filter parses the item lists of a request. An unknown item is never an error, even with "unseen:
-// refuse". A shop often has items that are newer than its model, and the model cannot recommend
-// them anyway.
+// filter parses a request's lists of excluded and candidate items. An unknown item only causes a
+// warning, even if the model has the setting "unseen: refuse". A shop often has items that are
+// newer than its model, and the model cannot recommend them anyway.
 func (r *Release) filter(q Request, w *Warnings) (f task.Filter, err error) {
 	if f.Exclude, err = r.items(Exclude, q.Exclude, w); err != nil {
 		return f, err

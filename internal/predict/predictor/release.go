@@ -59,21 +59,23 @@ func (r *Release) UnseenHandler(w *Warnings) func(column string, row int, why, t
 // Reasons is the name of the output that lists the columns that contributed most to a prediction.
 const Reasons = "reasons"
 
-// maxReasons is the maximum number of rows in a request for reasons. Reasons are expensive: they
-// need one extra prediction per column.
+// maxReasons is the maximum number of rows in a request that asks for the Reasons output. That
+// output is expensive, because it needs one extra prediction per column.
 const maxReasons = 64
 
 // Request holds the inputs and options of a prediction.
 type Request struct {
 	Features []float32 // in row-major order
-	Owned    [][]int32 // for a recommender, the items that each row's owner already has; may be nil
-	Items    any       // number of items to recommend; nil means the default
-	Reasons  bool      // whether to include the Reasons output
+	// Owned lists, for each row, the items that the row's customer already has. It applies only to
+	// a recommender, and may be nil.
+	Owned   [][]int32
+	Items   any  // number of items to recommend; nil means the default
+	Reasons bool // whether to include the Reasons output
 	// Exclude lists items that must not be recommended. Candidates lists the only items that may be
 	// recommended. Both are decoded JSON values, and nil means no restriction.
 	Exclude, Candidates any
 	// Adjust, if not nil, modifies the model's raw outputs before they are converted to a
-	// prediction. It does not affect the reasons.
+	// prediction. It does not affect the Reasons output, which explains the prediction.
 	Adjust func(outputs []float32)
 }
 

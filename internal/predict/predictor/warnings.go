@@ -21,7 +21,9 @@ type columnWarning struct {
 // arguments become part of the warning: the reason why the value is unknown, and a description of
 // what was used instead.
 func (u *Warnings) Add(column string, row int, why, taken string) {
-	if n := len(u.columns); n > 0 && u.columns[n-1].name == column { // calls arrive column by column
+	// Callers report all values of one column before the next column, so only the last entry can be
+	// for this column.
+	if n := len(u.columns); n > 0 && u.columns[n-1].name == column {
 		u.columns[n-1].values++
 		return
 	}

@@ -18,10 +18,12 @@ import (
 // Model describes a release for batch prediction: how to read an input file, and which models make
 // the predictions.
 type Model struct {
-	Name    string            `json:"name"`
-	Version uint64            `json:"version"` // 0 for a model file
-	Variant string            `json:"variant"`
-	Schema  *schemas.Schema   `json:"schema"`  // see WithTableOptions
+	Name    string `json:"name"`
+	Version uint64 `json:"version"` // release version; 0 if the model was read from a file
+	Variant string `json:"variant"`
+	// Schema is the release's schema. On a node it can also have the time zone and column aliases
+	// of the node's table; see WithTableOptions.
+	Schema  *schemas.Schema   `json:"schema"`
 	Dialect *dialects.Dialect `json:"dialect"` // format options of the node's table, or nil
 	Refuses bool              `json:"refuses"` // whether unknown values are errors
 	// Shared and Personal identify the federated and the personal model. Personal is empty if there
@@ -101,7 +103,7 @@ type Request struct {
 // Predictions holds the results for one batch.
 type Predictions struct {
 	Outputs   []task.Tensor
-	Strangers int      // number of rows whose owner has no history
+	Strangers int      // number of rows whose customer has no known history
 	Cut       int      `json:",omitempty"` // number of texts that the encoder truncated
 	Notes     []string // warnings about the request
 }
@@ -111,12 +113,14 @@ type Scorer struct {
 	Model   *model.Model
 	Release *predictor.Release
 	Adjust  func(rows []schemas.Row, outputs []float32) // applies the personal model; may be nil
-	Pause   func()                                      // called between steps; may be nil
+	// called before each chunk of rows is predicted; may be nil
+	Pause func()
 }
 
-// StepRows returns the number of rows that Score passes to the model in one step.
+// StepRows returns the number of rows that Score passes to the model at a time.
 func StepRows(m *model.Model) int {
-	const values, maxRows = 1 << 18, 64 // reasons are limited to 64 rows per call
+	// A request for the Reasons output may have at most 64 rows, so no call passes more.
+	const values, maxRows = 1 << 18, 64
 	return min(max(values/max(m.Network.Inputs(), m.Network.Outputs()), 1), maxRows)
 }
 
@@ -153,7 +157,8 @@ func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predict
 	return a, nil
 }
 
-// add appends the outputs of the next step to a.
+// add appends the outputs for the next chunk of rows to a. It returns an error if an output is not
+// finite.
 func (a *Predictions) add(outputs []task.Tensor) error {
 	for i, t := range outputs {
 		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {

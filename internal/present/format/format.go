@@ -32,7 +32,8 @@ func Bytes[N Integer](n N) string {
 func ByteUnit(bytes float64) (unit float64, symbol string) {
 	unit, symbol = 1, "B"
 	for _, larger := range []string{"kB", "MB", "GB", "TB"} {
-		if bytes < 999.5*unit { // larger values would round to four digits
+		// From 999.5 on, the value would be rounded to 1000, so the next larger unit is used.
+		if bytes < 999.5*unit {
 			break
 		}
 		unit, symbol = 1000*unit, larger

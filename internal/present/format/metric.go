@@ -22,7 +22,8 @@ func SignedMetric(v float64) string {
 // print the same number for both, it adds digits until the numbers differ.
 func MetricPair(a, b float64) (string, string) {
 	parse := func(text string) float64 {
-		v, _ := strconv.ParseFloat(text, 64) // metric returns only valid numbers
+		// Parsing cannot fail, because the text always comes from the metric function.
+		v, _ := strconv.ParseFloat(text, 64)
 		return v
 	}
 	for extra := 0; ; extra++ {
@@ -42,7 +43,9 @@ func metric(v float64, extra int) string {
 	case size < 1e-6 || size >= 1e12:
 		return strconv.FormatFloat(v, 'e', 1+extra, 64)
 	case size < 0.01:
-		for limit := 0.00995; size < limit; limit /= 10 { // 0.00995 rounds to 0.010
+		// Add decimals until two significant digits are shown. The limit is just below 0.01,
+		// because values from 0.00995 on are rounded to 0.010, which already has two.
+		for limit := 0.00995; size < limit; limit /= 10 {
 			decimals++
 		}
 	case size >= 999.95:

@@ -25,7 +25,7 @@ type Group struct {
 // Attempt describes the secure aggregation of one attempt at a round. A nil *Attempt means that the
 // round is not masked.
 type Attempt struct {
-	Step   string  `json:"step,omitempty"` // empty when the attempt is over
+	Step   string  `json:"step,omitempty"` // current protocol step; empty when the attempt is over
 	Groups []Group `json:"groups"`         // empty until the groups are formed
 	Void   bool    `json:"void"`           // the round produced no sum and cannot be retried
 }
@@ -86,7 +86,9 @@ func (a *Attempt) Summary() string {
 	} else {
 		text += fmt.Sprintf(", thresholds %d to %d", minThreshold, maxThreshold)
 	}
-	if a.Step != "" && survivors == 0 { // no uploads yet, so no member has dropped out
+	// The attempt is still running and no update has been accepted yet. Show only the number of
+	// members, because a count of 0 survivors would suggest that they all dropped out.
+	if a.Step != "" && survivors == 0 {
 		return fmt.Sprintf("%s, %d members", text, members)
 	}
 	return fmt.Sprintf("%s, %d of %d survived", text, survivors, members)

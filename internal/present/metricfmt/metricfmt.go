@@ -16,7 +16,9 @@ import (
 // Quality holds the metrics from one evaluation of a model. It is encoded in JSON as an object that
 // maps metric keys to values.
 type Quality struct {
-	Examples, Nodes float64 // counts; Nodes is 0 for a public data set
+	// Examples is the number of examples that were evaluated, and Nodes is the number of nodes that
+	// evaluated them. Nodes is 0 for a public data set.
+	Examples, Nodes float64
 	Figures         []*choirv1.Figure
 	Reported        []*choirv1.Figure // custom metrics reported by external trainers
 }
@@ -44,7 +46,9 @@ func Of(e *choirv1.EvaluationSum) Quality {
 // legacyMetrics computes the metrics from the fields that coordinators of protocol version 1 send.
 func legacyMetrics(e *choirv1.EvaluationSum) (out []*choirv1.Figure) {
 	classification := task.ForClasses(1)
-	if e.AucMillionths == 0 { // multiclass, or only one of two classes occurred
+	// There is no AUC if the label has more than two classes, or if only one of its two classes
+	// occurred. Use the multiclass metrics in both cases.
+	if e.AucMillionths == 0 {
 		classification = task.ForClasses(2)
 	}
 	values := task.Values(classification,

@@ -30,12 +30,14 @@ var (
 	hyphens   = regexp.MustCompile(`-+`)
 	ligatures = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o",
 		"ł", "l", "đ", "d", "ı", "i")
-	// codePoints matches two or more code points, because a single one, such as u1234, is more
-	// likely a user's own identifier.
+	// codePoints matches a name that is encoded as code points, such as u5317-u4eac. It requires at
+	// least two, because a single one, such as u1234, is more likely an identifier that a user
+	// chose.
 	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
-	// word matches one word of a message. It treats a whole path, URL or KEY=VALUE pair as one
-	// word, so that Show leaves these unchanged. It also includes a preceding "name: ", because the
-	// name in a schema file is used as written and is not resolved.
+	// word matches one word of a message, which Show then tries to decode. A whole path, URL or
+	// KEY=VALUE pair counts as one word, so that Show leaves it unchanged. A preceding "name: " is
+	// part of the word for the same reason: a schema file must contain the identifier, not the
+	// decoded name.
 	word     = regexp.MustCompile(`(\bname: )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
 	htmlPart = regexp.MustCompile(`(?s)<pre\b.*?</pre>|<[^>]*>|[^<]+`)
 )
@@ -112,7 +114,9 @@ func ResolveRelease(text string) string {
 func Display(id string) string {
 	name := decodeCodePoints(id)
 	if strings.HasPrefix(id, "xn--") {
-		name, _ = idna.Punycode.ToUnicode(id) // the checks below reject a failed conversion
+		// The error can be ignored, because the checks below return id unchanged if decoding
+		// failed.
+		name, _ = idna.Punycode.ToUnicode(id)
 	}
 	if name == id || name != simplify(name) || Resolve(name) != id || imitatesLatin(name) {
 		return id
@@ -166,7 +170,9 @@ func tidy(text string) string { return strings.Trim(hyphens.ReplaceAllString(tex
 // decodeCodePoints converts the code points that Slug writes, such as u5317-u4eac, back to letters.
 func decodeCodePoints(id string) string {
 	return codePoints.ReplaceAllStringFunc(id, func(run string) string {
-		if !strings.ContainsAny(run, "abcdef") { // u1001-u1002 is more likely a range of user ids
+		// Do not decode text without the hex digits a to f. For example, u1001-u1002 is more likely
+		// a range of user ids than an encoded name.
+		if !strings.ContainsAny(run, "abcdef") {
 			return run
 		}
 		var b strings.Builder

@@ -16,7 +16,8 @@ type Act struct {
 	// recorded in the log before the action, so the action may have happened later.
 	Day  string `json:"day,omitempty"`
 	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol version 3
-	// such as "operator ada"; often absent before protocol version 3
+	// By is the person who acted, such as "operator ada". It is often empty for actions that were
+	// recorded before protocol version 3.
 	By   string `json:"by,omitempty"`
 	Text string `json:"text"`
 	// Changes is set for a job update. It lists the differences from the job terms that were in
@@ -96,9 +97,9 @@ func legacyPerson(record, after audit.Record) string {
 	return ""
 }
 
-// describe returns the text for the action in an audit record. The after argument is the next
-// record in the log. The holders map gives the person for each certificate fingerprint seen in
-// earlier actions.
+// describe returns the text for the action in an audit record. Its second argument is the next
+// record in the log, which may hold further details. The holders map gives the person for each
+// certificate fingerprint seen in earlier actions.
 func describe(record, after audit.Record, holders map[[32]byte]string) string {
 	switch r := record.(type) {
 	case *audit.TokenCreated:

@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Change describes one of the job terms that an update changes.
+// Change describes one of the job terms that a job update changes.
 type Change struct {
 	Name string `json:"name"`
 	From string `json:"from"`
@@ -30,7 +30,9 @@ func (c Change) String() string {
 func (t *Terms) Changes(next *Terms) (all []Change) {
 	was, now := t.updatable(), next.updatable()
 	for i, l := range was {
-		// If the update enables masking, the Protection line shows that, so skip the Sums line.
+		// Skip unchanged lines. The "Sums" line describes the secure aggregation groups, so skip it
+		// too if the job was unmasked. If the job update enables masking, the "Protection" line
+		// already shows that.
 		if l == now[i] || l.Name == "Sums" && t.HideAmong == 0 {
 			continue
 		}
@@ -43,8 +45,8 @@ func (t *Terms) Changes(next *Terms) (all []Change) {
 	return all
 }
 
-// updatable returns the lines that an update can change. It always returns the same names in the
-// same order, so that two results can be compared by index.
+// updatable formats the job terms that a job update can change. It always returns the same terms in
+// the same order, so that two results can be compared by index.
 func (t *Terms) updatable() []Line {
 	return []Line{
 		{"Purpose", t.purpose()},

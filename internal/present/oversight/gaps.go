@@ -15,8 +15,8 @@ type Gap struct {
 	Fix string // what the node owner should do, as an imperative
 }
 
-// GapOf returns the description of the gap with the given name, which is one of those in
-// [audit.Gaps].
+// GapOf returns the explanation and the fix for one reason why an erasure was only partial. The
+// name is one of those in [audit.Gaps].
 func GapOf(name string) Gap {
 	return cmp.Or(map[string]Gap{
 		audit.GapColumn: {"a table has no owner column",
@@ -37,7 +37,8 @@ func GapOf(name string) Gap {
 	}[name], Gap{"unknown cause " + format.OneLine(name), "upgrade choir to get an explanation"})
 }
 
-// gapsOf splits the comma-separated gap names of a "partial" confirmation.
+// gapsOf splits the comma-separated reasons (gaps) that a node reports when it could erase a
+// customer only partially.
 func gapsOf(gaps string) []string { return strings.Split(gaps, ",") }
 
 func gapsText(gaps string) string {
@@ -51,23 +52,25 @@ func gapsText(gaps string) string {
 	return strings.Join(texts, "; ")
 }
 
-// LegacyDoneNote explains the weaker meaning of a "done" from a node in [Order.Unchecked].
+// LegacyDoneNote explains to users that older versions of choir checked less before they confirmed
+// an erasure as "done". It applies to the nodes in [Order.Unchecked].
 const LegacyDoneNote = `An erasure that is "done" by the older rules confirms only that ` +
 	`every table had an owner ` +
 	`column. Rows without a customer id and a trainer's own data may remain. Upgrade the node and ` +
 	`the coordinators, then repeat the order with choir privacy erase --again ORDER --nodes NAME.`
 
-// DescribeLegacyErasures returns a sentence that gives the number of erasures confirmed by the
-// older rules (see [LegacyDoneNote]), and the command that lists them.
+// DescribeLegacyErasures returns a sentence about erasures that nodes confirmed under the weaker
+// rules of an older version of choir (see [LegacyDoneNote]). The sentence gives their number and
+// the command that lists them.
 func DescribeLegacyErasures(erasures int) string {
 	return "Nodes have confirmed " + format.Count(erasures, "erasure") +
 		" under the weaker rules of an older version of choir; run choir privacy erasures --all to " +
 		"list them."
 }
 
-// Unchecked returns the nodes that confirmed an erasure under the older, weaker rules; see
-// [LegacyDoneNote]. These are the order's nodes that are in neither of the other two lists:
-// confirmed under the current rules (checked), or still outstanding (open).
+// Unchecked returns the nodes that confirmed an erasure under the weaker rules of an older version
+// of choir; see [LegacyDoneNote]. It starts from all nodes of the order. It removes those that
+// confirmed under the current rules (checked) and those that are still outstanding (open).
 func Unchecked(nodes, checked []string, open []Outstanding) []string {
 	known := map[string]bool{}
 	for _, node := range checked {

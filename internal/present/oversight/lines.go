@@ -32,7 +32,8 @@ func (t *Terms) Lines() []Line {
 	next := *t
 	next.setFromRecord(t.Update.record)
 	for _, l := range next.currentLines() {
-		// Skip the Rounds line, because the Recurrence line already shows the rounds per run.
+		// Do not list the "Rounds" line as a change of the pending job update. The "Recurrence"
+		// line already shows the rounds per run.
 		if l.Name != "Rounds" && !slices.Contains(lines, l) {
 			lines = append(lines, Line{"Update", l.Name + " from the next run: " + l.Text})
 		}
@@ -86,8 +87,9 @@ func (t *Terms) String() string {
 	return b.String()
 }
 
-// scoped returns its argument if the log records the job's scope (see Terms.Complete). Otherwise it
-// returns a "not recorded" notice.
+// scoped returns text if the audit log records the job's table, columns and other details (see
+// Terms.Complete). For a job that is older than protocol version 3, it returns a "not recorded"
+// notice instead.
 func (t *Terms) scoped(text string) string {
 	if !t.Complete {
 		return notRecordedText
@@ -128,8 +130,9 @@ func join(names []string, separator string) string {
 	return strings.Join(all, separator)
 }
 
-// participants is like nodes, but explains the goal. The text of nodes is part of the JSON form of
-// a Change.
+// participants describes which nodes the job selects, how many updates a round waits for, and the
+// minimum cohort. The nodes method gives the same facts more tersely. It is kept separate because
+// its text appears in the JSON form of a Change.
 func (t *Terms) participants() string {
 	if t.record == nil || !t.Complete {
 		return t.nodes()

@@ -17,11 +17,13 @@ type Order struct {
 	Reason  string    `json:"reason,omitempty"`
 	Model   string    `json:"model,omitempty"` // set only for a recall
 	Version uint64    `json:"version,omitempty"`
-	Repeats uint64    `json:"repeats,omitempty"` // number of the original erasure order
+	// if this order repeats an erasure order, that order's number
+	Repeats uint64 `json:"repeats,omitempty"`
 
 	Nodes       []string      `json:"nodes"` // nodes that must confirm the order
 	Outstanding []Outstanding `json:"outstanding"`
-	// Unchecked lists the nodes that confirmed an erasure by the older rules; see LegacyDoneNote.
+	// Unchecked lists the nodes that confirmed an erasure under the weaker rules of an older
+	// version of choir; see LegacyDoneNote.
 	Unchecked []string `json:"unchecked,omitempty"`
 }
 
@@ -30,7 +32,8 @@ type Outstanding struct {
 	Node    string `json:"node"`
 	Outcome string `json:"outcome,omitempty"` // the node's last response, if any
 	Revoked bool   `json:"revoked,omitempty"` // the node was revoked or has left
-	// Gaps lists why the erasure was partial, as in audit.Confirmation. Older nodes omit it.
+	// Gaps is a comma-separated list of the reasons why the node's erasure was only partial, as in
+	// audit.Confirmation. Older nodes do not report it.
 	Gaps string `json:"gaps,omitempty"`
 }
 

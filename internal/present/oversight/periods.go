@@ -23,7 +23,9 @@ type Period struct {
 	FirstDay string  `json:"first_day"`
 	LastDay  string  `json:"last_day"`
 	Epsilon  float64 `json:"epsilon"`
-	Merged   bool    `json:"-"` // Epsilon is the maximum of several periods
+	// Merged is true if several periods were combined for display. Epsilon is then the largest of
+	// their epsilons.
+	Merged bool `json:"-"`
 }
 
 // Periods converts the accountant's periods to Periods with formatted dates.

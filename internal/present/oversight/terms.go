@@ -18,9 +18,9 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Terms are the settings of a job that an officer approves. An approval signs the digest of the
-// job's [audit.JobTerms], the added rounds and the end date. The other fields are derived from
-// these.
+// Terms are the settings of a job that an officer approves. An approval signs three things: the
+// digest of the job's [audit.JobTerms], the number of rounds that operators have added, and the end
+// date. The other fields are derived from these.
 type Terms struct {
 	Purpose string `json:"purpose"`
 	// Complete is true if the log records the job's scope: table, columns, label, node selection,
@@ -40,41 +40,45 @@ type Terms struct {
 	Goal          uint32            `json:"goal,omitempty"`
 	MinimumCohort uint32            `json:"minimum_cohort"`
 
-	Rounds       uint64 `json:"rounds"` // as submitted
+	Rounds       uint64 `json:"rounds"` // number of rounds that the job was submitted with
 	Added        uint64 `json:"added_rounds"`
 	EverySeconds uint64 `json:"every_seconds,omitempty"`
 	EveryRounds  uint64 `json:"every_rounds,omitempty"`
 
 	Epsilon float64 `json:"epsilon,omitempty"` // absent without differential privacy
-	// EpsilonAlone is set for shared noise. Epsilon then holds only if the peers are honest, while
-	// EpsilonAlone holds even if they are not.
+	// EpsilonAlone is set if each node adds only a share of the differential privacy noise. The
+	// guarantee in Epsilon then depends on other nodes adding their shares honestly. EpsilonAlone
+	// is the weaker guarantee from the node's own noise alone.
 	EpsilonAlone float64 `json:"epsilon_without_honest_peers,omitempty"`
 	Delta        float64 `json:"delta,omitempty"`
 	Unit         string  `json:"unit,omitempty"`
 	WindowDays   int     `json:"window_days,omitempty"`
-	HideAmong    uint32  `json:"hide_among,omitempty"` // absent for an unmasked job
-	Colluders    uint32  `json:"colluders,omitempty"`
+	// HideAmong is the minimum number of honest nodes in each sum of secure aggregation. It is 0
+	// for an unmasked job.
+	HideAmong uint32 `json:"hide_among,omitempty"`
+	Colluders uint32 `json:"colluders,omitempty"`
 
 	// Trainer holds the settings for the external trainers as JSON, if the job uses trainers.
 	Trainer string `json:"trainer,omitempty"`
 
-	// Renews is true if a masked or private job may collect its statistics again.
+	// Renews is true if a masked or private job may collect its column statistics more than once.
 	Renews bool `json:"renews_statistics,omitempty"`
 
 	Start string `json:"start,omitempty"` // source of the initial model; empty if trained from scratch
 
-	// last day of the latest approval; empty if it does not expire
+	// Until is the last day on which the latest approval is valid. It is empty if the approval does
+	// not expire.
 	Until string `json:"until,omitempty"`
 	// Unlimited is true if the latest approval also covers rounds that are added later, as
 	// approvals did before protocol version 3.
 	Unlimited bool `json:"unlimited,omitempty"`
 
-	Updates int    `json:"updates,omitempty"` // number of updates that have taken effect
-	Update  *Terms `json:"update,omitempty"`  // terms of a pending update
+	Updates int    `json:"updates,omitempty"` // number of job updates that have taken effect
+	Update  *Terms `json:"update,omitempty"`  // terms of a job update that is still pending
 
 	record   *audit.JobTerms // nil in logs of protocol version 1
 	privacy  mechanism.Privacy
-	approved bool // the latest decision is an approval, possibly expired
+	approved bool // an officer's latest decision is an approval, which may have expired
 }
 
 // Jobs maps job names to their terms, as of the last record passed to [Jobs.Read].
@@ -95,7 +99,9 @@ func (jobs Jobs) Read(record audit.Record) {
 		if t := jobs[job]; t != nil {
 			return t
 		}
-		return &Terms{} // a policy decision belongs to no job, so return throwaway terms
+		// Some records belong to no job, such as a decision about the privacy policy. Return a
+		// dummy value, so that they have no effect.
+		return &Terms{}
 	}
 	switch r := record.(type) {
 	case *audit.JobSubmitted:
@@ -123,12 +129,13 @@ func (jobs Jobs) Read(record audit.Record) {
 		if r.Action == "continue" {
 			of(r.Job).Added += r.Rounds
 		}
-		if r.Action == audit.ActionRegroup { // regrouping cancels the approval
+		// Forming new secure aggregation groups cancels the officer's approval.
+		if r.Action == audit.ActionRegroup {
 			of(r.Job).Decide(&audit.Decision{})
 		}
 	case *audit.Decision:
 		of(r.Job).Decide(r)
-	case *audit.Restored: // a restore cancels all approvals
+	case *audit.Restored: // Restoring the federation from a backup cancels the approvals of all jobs.
 		for _, t := range jobs {
 			t.Decide(&audit.Decision{})
 		}

@@ -39,8 +39,8 @@ func CoordinatorAlerts(replicas []*choirv1.ReplicaStatus, now time.Time) (all []
 }
 
 // CertificateAlert returns an alert if a certificate expires within the notice period. The alert is
-// critical if less than a week remains. The what argument names the certificate, and the hint
-// argument is the suggested fix.
+// critical if less than a week remains. The first argument names the certificate in the alert's
+// text, and hint is the suggested fix.
 func CertificateAlert(
 	what string, ends, now time.Time, notice time.Duration, hint string,
 ) []*choirv1.Concern {

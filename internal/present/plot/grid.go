@@ -25,7 +25,9 @@ const (
 	gridRowHeight    = 24.0
 	maxGridCellWidth = 56.0
 	gridTop          = 34.0
-	maxGridOpacity   = .55 // for the largest value; low enough to keep the number readable
+	// maxGridOpacity is the opacity of the cell with the largest value. It is low enough to keep
+	// the number in the cell readable.
+	maxGridOpacity = .55
 )
 
 // SVG returns the grid as an svg element.
@@ -34,7 +36,8 @@ func (g Grid) SVG() string {
 	edge := 36 + gridLetterWidth*min(longestName(g.Rows), 24)
 	cell := min(maxGridCellWidth, (width-edge-right)/float64(max(len(g.Columns), 1)))
 	baseY := gridTop + gridRowHeight*float64(len(g.Rows))
-	labelHeight := gridLetterWidth * longestName(g.Columns) * .7 // column names are rotated
+	// Column names are drawn at an angle, so their height is about 0.7 times their length.
+	labelHeight := gridLetterWidth * longestName(g.Columns) * .7
 	high := baseY + labelHeight + 40
 	fmt.Fprintf(&b, `<svg class="chart" viewBox="0 0 %g %.1f" role="img" aria-label="%s">`, width,
 		high, html.EscapeString(g.Title))

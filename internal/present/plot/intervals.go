@@ -49,7 +49,8 @@ func (c Intervals) SVG() string {
 		`role="img" aria-label="%s"><text y="14" font-weight="600">%[2]s</text>`, baseY+below,
 		html.EscapeString(c.Title))
 	x := c.scale()
-	step := niceStep((x.high - x.low) * 1.25) // at most five ticks
+	// Widening the range by a quarter gives a larger spacing, so the axis has at most five ticks.
+	step := niceStep((x.high - x.low) * 1.25)
 	for _, v := range ticks(math.Ceil(x.low/step)*step, x.high, step) {
 		fmt.Fprintf(&b, `<line class="grid" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(v),
 			intervalsTop, baseY)
@@ -113,7 +114,9 @@ func (c Intervals) row(b *strings.Builder, r Interval, x scale, y float64) {
 	case r.High < 0:
 		colour, fill = "--bad", "--bad"
 	}
-	if drawable(r.High - r.Low) { // an interval that exceeds the scale is clipped just past the axis
+	// Draw the interval if its ends are finite. An interval that is wider than the axis is cut off
+	// just beyond the ends of the axis.
+	if drawable(r.High - r.Low) {
 		fmt.Fprintf(b, `<line x1="%.2f%%" x2="%.2f%%" y1="%g" y2="%[3]g" `+
 			`style="stroke:var(%s);stroke-width:2"/>`, max(x.at(r.Low), namesEnd+1),
 			min(x.at(r.High), 100), y, colour)

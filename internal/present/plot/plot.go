@@ -39,7 +39,8 @@ type Chart struct {
 	MinSpan float64
 }
 
-// Ticks are short strokes on the x axis, for events that are too numerous to show as Marks.
+// Ticks are short strokes on the x axis. They show events that are too numerous to draw as labelled
+// vertical lines (see Mark).
 type Ticks struct {
 	Name string // for the legend
 	X    []float64
@@ -54,7 +55,7 @@ type Line struct {
 	X, Y []float64
 	End  bool // highlight the last point with a dot
 
-	Dashed bool // draw dashed, like a Level
+	Dashed bool // draw the line dashed instead of solid
 
 	Low, High []float64 // a band around Y, such as the spread over several seeds; may be nil
 }
@@ -137,7 +138,7 @@ const (
 	dateWidth, digitWidth    = 52.0, 9.0 // maximum widths of a date label and a digit
 )
 
-// scale maps the values from low to high to positions in the chart.
+// scale maps data values in [low, high] linearly to chart positions in [from, to].
 type scale struct{ low, high, from, to float64 }
 
 func (s scale) at(v float64) float64 { return s.from + (v-s.low)/(s.high-s.low)*(s.to-s.from) }
@@ -236,7 +237,8 @@ func (c Chart) levelClass(i int) string {
 	return fmt.Sprintf("level s%d", c.colour(len(c.Lines)+i))
 }
 
-// draw draws levels, marks and lines.
+// draw draws the chart's content: reference lines, tick strokes, labelled vertical lines, and the
+// data lines with their bands.
 func (c Chart) draw(b *strings.Builder, x, y scale) {
 	for i, l := range c.Levels {
 		if drawable(l.Y) {
@@ -250,7 +252,9 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 			continue
 		}
 		at, beside, anchor := x.at(m.X), 4.0, "start"
-		if at > (left+width-right)/2 { // the text would not fit on the right
+		// In the right half of the chart, put the label to the left of its vertical line, so that
+		// the text fits.
+		if at > (left+width-right)/2 {
 			beside, anchor = -4, "end"
 		}
 		fmt.Fprintf(b, `<line class="mark" x1="%.1f" x2="%.1f" y1="%g" y2="%g"/>`, at, at, top,
@@ -267,7 +271,9 @@ func (c Chart) draw(b *strings.Builder, x, y scale) {
 		l := c.Lines[i]
 		points := l.points()
 		fmt.Fprintf(b, `<polyline class="%s" points="%s"/>`, c.lineClass(i), positions(points, x, y))
-		if n := len(points); n == 1 || n > 0 && l.End { // a line with a single point would be invisible
+		// Draw a dot at the last point if End is set. Also draw it if that is the only point,
+		// because the line would otherwise be invisible.
+		if n := len(points); n == 1 || n > 0 && l.End {
 			p := points[n-1]
 			fmt.Fprintf(b, `<circle class="k%d" cx="%.1f" cy="%.1f" r="3.5"/>`, c.colour(i), x.at(p[0]),
 				y.at(p[1]))
@@ -283,7 +289,9 @@ func (t Ticks) draw(b *strings.Builder, x scale) {
 				height-bottom-tickHeight, height-bottom)
 		}
 	}
-	free := width // the space to the right of this position is taken by labels
+	// Labels are placed from right to left. free is the left edge of the space that they already
+	// occupy.
+	free := width
 	for i := min(len(t.X), len(t.Labels)) - 1; i >= 0; i-- {
 		half := digitWidth * float64(len(t.Labels[i])) / 2
 		at := min(max(x.at(t.X[i]), left+half), width-half)
@@ -353,14 +361,16 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	if lacks := c.MinSpan - (yHigh - yLow); lacks > 0 {
 		yLow, yHigh = yLow-lacks/2, yHigh+lacks/2
 	}
-	if len(c.Ticks.Labels) > 0 { // leave space below the lines for tick labels, but not below 0
+	// Extend the y axis downwards to leave space for the tick labels below the lines. Do not extend
+	// it into negative values.
+	if len(c.Ticks.Labels) > 0 {
 		yLow = max(yLow-(yHigh-yLow)/4, min(yLow, 0))
 	}
 	return xLow, widen(xLow, xHigh, 1), yLow, widen(yLow, yHigh, 1e-3), true
 }
 
-// widen returns the upper end of an axis that runs from low to high. It raises the upper end if the
-// range is so narrow that its ticks would be indistinguishable in float64.
+// widen returns the upper end for an axis that covers [low, high]. The result is normally high. It
+// is larger if the range is so narrow that its ticks would be indistinguishable in float64.
 func widen(low, high, minSpan float64) float64 {
 	if size := max(math.Abs(low), math.Abs(high)); high-low <= max(size*1e-9, 1e-290) {
 		return high + max(size*.1, minSpan)
@@ -368,7 +378,7 @@ func widen(low, high, minSpan float64) float64 {
 	return high
 }
 
-// ticks returns low, low+step and so on up to high.
+// ticks returns the evenly spaced values low, low+step, low+2*step, … that lie in [low, high].
 func ticks(low, high, step float64) (vs []float64) {
 	for i := range int(math.Floor((high-low)/step+1e-6)) + 1 {
 		vs = append(vs, low+float64(i)*step)

@@ -24,8 +24,10 @@ const (
 )
 
 const (
-	maxNames   = 5  // node names listed per group
-	maxReasons = 20 // distinct reasons that get their own group; the rest share one
+	maxNames = 5 // maximum number of node names listed for a group of nodes
+	// Nodes are grouped by the reason for their rollout state. maxReasons limits the number of
+	// distinct reasons; any further reasons are combined as "other reasons".
+	maxReasons = 20
 )
 
 // Release formats the version of the release that a node has, or returns "none" or "unknown".
@@ -158,7 +160,10 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	}
 	t.reasons[k.reason] = true
 	if k.state == Unknown || k.state == Unused {
-		k.due = 0 // group these nodes regardless of any canary assignment
+		// A canary assigns different releases to different nodes. Ignore the assigned release for
+		// nodes that have not reported or do not serve the model, so that it does not split their
+		// group.
+		k.due = 0
 	}
 	g := t.groups[k]
 	if g == nil {

@@ -19,7 +19,8 @@ type Column struct {
 	Name   string `json:"name"`
 	Rows   int64  `json:"left_out_rows,omitempty"`   // rows excluded because of this column
 	Values int64  `json:"left_out_values,omitempty"` // values clamped or treated as unknown
-	// newest values outside the range that the statistics cover
+	// Beyond is the number of values in the nodes' recent rows that lie outside the range of the
+	// job's column statistics.
 	Beyond int64 `json:"beyond,omitempty"`
 }
 
@@ -34,8 +35,10 @@ type Outlier struct {
 // Job summarises how well all nodes' rows fit a job. The counts come from the job's last evaluation
 // round.
 type Job struct {
-	LeftOutRows int64     `json:"left_out_rows,omitempty"`
-	CheckedRows int64     `json:"checked_rows,omitempty"` // rows checked for Column.Beyond
+	LeftOutRows int64 `json:"left_out_rows,omitempty"`
+	// CheckedRows is the number of recent rows that were compared with the job's column statistics.
+	// Column.Beyond counts values in these rows.
+	CheckedRows int64     `json:"checked_rows,omitempty"`
 	Columns     []Column  `json:"columns,omitempty"`
 	Odd         []Outlier `json:"odd_nodes,omitempty"`
 }
@@ -48,7 +51,9 @@ const MaxNamed = 5
 func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	j := &Job{LeftOutRows: r.GetLeftOutRows(), CheckedRows: r.GetCheckedRows()}
 	for _, c := range r.GetColumns() {
-		if c.Name != "" { // skip unnamed columns: a masked job does not reveal the column
+		// Skip entries without a column name. A masked job does not reveal which column is
+		// affected.
+		if c.Name != "" {
 			j.Columns = append(j.Columns, Column{c.Name, c.LeftOutRows, c.LeftOutValues, c.Beyond})
 		}
 	}
@@ -63,9 +68,9 @@ func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	return j
 }
 
-// Lines describes the problems and their fixes for the job's operator. j may be nil. The recurs
-// argument is true for a recurring job. The external argument is true if the job uses an external
-// trainer; a job update cannot add inputs to such a model.
+// Lines describes the problems and their fixes for the job's operator. j may be nil. Set recurs for
+// a recurring job, and set external if the job uses an external trainer. The suggested fix depends
+// on both, because a job update cannot add inputs to an external model.
 func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) {
 	if j == nil {
 		return nil

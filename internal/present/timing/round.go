@@ -14,17 +14,21 @@ import (
 type Round struct {
 	Opened  time.Time `json:"opened"`
 	Seconds float64   `json:"seconds"`
-	// idle time between the previous attempt and this one
-	Before    float64    `json:"seconds_before"`
-	Parts     *Parts     `json:"parts,omitempty"` // nil if still open, or if the leader changed
+	// Before is the idle time, in seconds, between the previous attempt and this one.
+	Before float64 `json:"seconds_before"`
+	// Parts splits the duration between the nodes and the coordinators. It is nil if the attempt is
+	// still running, or if the leader changed during it.
+	Parts     *Parts     `json:"parts,omitempty"`
 	WaitedFor *Straggler `json:"waited_for,omitempty"`
 }
 
 // Parts divides the duration of an attempt between the nodes and the coordinators.
 type Parts struct {
-	Nodes       float64 `json:"nodes_seconds"`       // until the nodes' updates were stored
-	Coordinator float64 `json:"coordinator_seconds"` // aggregation, model update and commits
-	Steps       []Step  `json:"steps,omitempty"`     // masked rounds only; they sum to Nodes
+	Nodes float64 `json:"nodes_seconds"` // time until the nodes' updates were stored
+	// time for aggregation, the model update and commits
+	Coordinator float64 `json:"coordinator_seconds"`
+	// Steps splits the time in Nodes by secure aggregation step. It is set only for masked rounds.
+	Steps []Step `json:"steps,omitempty"`
 }
 
 // Step records how long one step of a masked round waited for nodes.
@@ -137,13 +141,16 @@ func roundLines(s *choirv1.JobStatus) (lines []string) {
 // attemptTotals accumulates the durations of attempts, in seconds.
 type attemptTotals struct {
 	count            int
-	first, last      uint64 // round numbers
-	earlierRuns      bool   // some attempts precede the latest run
+	first, last      uint64 // round numbers of the first and the last attempt
+	earlierRuns      bool   // some of the attempts belong to earlier runs of the job
 	parts            Parts
 	between, unknown float64
-	waited           map[string]float64 // by node: seconds waited while it was the only straggler
-	waits            map[string]int     // number of attempts counted in waited, by node
-	slowest          string
+	// waited maps each node to the total number of seconds that attempts waited for that node
+	// alone.
+	waited map[string]float64
+	// waits maps each node to the number of attempts that waited for that node alone.
+	waits   map[string]int
+	slowest string
 }
 
 func (a *attemptTotals) add(number uint64, r *Round) {

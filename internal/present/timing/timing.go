@@ -13,13 +13,17 @@ import (
 
 // Usage is the duration and network traffic of one run of a job, or of all its runs.
 type Usage struct {
-	Started    time.Time `json:"started"`
-	Seconds    float64   `json:"seconds"`
-	Up         uint64    `json:"bytes_up"`              // sent by nodes
-	Down       uint64    `json:"bytes_down"`            // received by nodes
-	LacksBytes bool      `json:"lacks_bytes,omitempty"` // the byte counts are lower bounds
-	LacksStart bool      `json:"lacks_start,omitempty"` // the run started before Started
-	Runs       uint64    `json:"runs,omitempty"`        // number of runs, if more than one
+	Started time.Time `json:"started"`
+	Seconds float64   `json:"seconds"`
+	Up      uint64    `json:"bytes_up"`   // sent by nodes
+	Down    uint64    `json:"bytes_down"` // received by nodes
+	// LacksBytes is true if Up and Down may be too low, because a coordinator restarted, left or
+	// did not report its traffic.
+	LacksBytes bool `json:"lacks_bytes,omitempty"`
+	// LacksStart is true if the run started before measurement began. Started is then the time at
+	// which measurement began.
+	LacksStart bool   `json:"lacks_start,omitempty"`
+	Runs       uint64 `json:"runs,omitempty"` // number of runs, if more than one
 }
 
 // UsageOf converts the protobuf message m to a Usage. It returns nil if m is nil.
