@@ -43,9 +43,9 @@ func (f Format) Plain(
 	return rows, skipped, cmp.Or(err, out.Error())
 }
 
-// Texts calls the callback with the fields of every row that Plain would write. If how.Growth is
-// set, the callback's absent argument holds the indexes of the columns that the row lacks. Both
-// slices are valid only during the call.
+// Texts reads a data file and passes the fields of every row to the callback, formatted as
+// [Format.Plain] would write them. If how.Growth is set, the callback also receives the indexes of
+// the columns that the row lacks. Both slices are valid only during the call.
 func (f Format) Texts(
 	r io.Reader, name string, s *schemas.Schema, how CSV,
 	each func(texts []string, absent []int) error,
@@ -61,7 +61,9 @@ func (f Format) Texts(
 	return f.read(r, name, inFile, p, func(_ int, row schemas.Row) error {
 		for i := range inFile.Columns {
 			if how.Growth != nil && growth.Lists(how.Growth, i) && schemas.IsMissingWord(texts[i]) {
-				continue // keep the text, so that the import can warn about it
+				// Keep a missing-value marker such as NA as it was written, so that the import can
+				// warn about it.
+				continue
 			}
 			c, date := &inFile.Columns[i], ""
 			if c.Kind == schemas.Time {
@@ -80,10 +82,12 @@ func (f Format) Texts(
 	})
 }
 
-// plainDate formats a time as an ISO 8601 date if a Unix timestamp would lose information, and
-// returns "" otherwise. A timestamp loses the UTC offset, which determines the local hour if the
-// schema has no time zone. It also hides that a time had no zone. An import needs that fact,
-// because the table applies its own zone to such times.
+// plainDate formats a time in ISO 8601 if a Unix timestamp would lose information that is needed
+// later. Otherwise it returns "".
+//
+// A timestamp loses two things. The first is the UTC offset, which determines the local hour if the
+// schema has no time zone. The second is whether the time had a zone at all. An import needs to
+// know this, because the table applies its own zone to times that have none.
 func plainDate(text string, s *schemas.Schema, forImport bool) string {
 	t, err := schemas.ReadTime(text, time.UTC)
 	_, offset := t.Zone()

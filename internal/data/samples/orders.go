@@ -20,7 +20,9 @@ type OrderExport struct {
 const (
 	days        = 100 // days covered by each shop's first export
 	dailyOrders = 50  // orders per shop per day
-	overlapDays = 6   // days of the first export that the day2 export repeats
+	// overlapDays is the number of days at the end of a shop's first export that its next export
+	// repeats.
+	overlapDays = 6
 )
 
 // till describes the CSV dialect of one shop's exports.

@@ -99,9 +99,9 @@ func (p *Purchases) Schema(length int) *schemas.Schema {
 		}}
 }
 
-// Rows returns the purchases as rows of s, which must come from Schema, and the customer id of each
-// row. The every argument subsamples the customers: 1 uses all of them, 2 every second one, and so
-// on.
+// Rows returns the purchases as rows, and the customer id of each row. s must be a result of
+// [Purchases.Schema]. The last argument subsamples the customers: 1 uses all of them, 2 uses every
+// second customer, and so on.
 func (p *Purchases) Rows(s *schemas.Schema, every int) (rows []schemas.Row, customers []int) {
 	for some := range slices.Chunk(p.customers, every) {
 		for order, item := range some[0].items {

@@ -137,8 +137,8 @@ func (s *Shop) draw(rng *rand.Rand) session {
 	return v
 }
 
-// pick draws a random index with the given probabilities. The remaining probability goes to the
-// index len(shares).
+// pick returns a random index i with probability shares[i]. If the shares add up to less than 1, it
+// returns len(shares) with the remaining probability.
 func pick(rng *rand.Rand, shares ...float64) int {
 	x := rng.Float64()
 	for i, share := range shares {

@@ -92,9 +92,9 @@ func (m *linearModel) example(mean []float64, rng *rand.Rand) (x []float32, clas
 }
 
 // Blobs generates examples for tests and quick experiments. Each class is a Gaussian cluster with
-// standard deviation 1. The apart argument is the standard deviation with which the coordinates of
-// the cluster centres are drawn. Examples cycle through the classes. All sizes must be at least 1,
-// and there must be at least two classes.
+// standard deviation 1. The coordinates of the cluster centres are drawn from a normal distribution
+// whose standard deviation is the argument named apart. Examples cycle through the classes. All
+// sizes must be at least 1, and there must be at least two classes.
 func Blobs(examples, features, classes int, apart float64, seed uint64) (datasets.Set, error) {
 	if examples < 1 || features < 1 || classes < 2 || classes > maxClasses ||
 		examples > 1<<30/features || !(apart >= 0 && apart <= 1e6) {

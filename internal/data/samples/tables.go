@@ -35,8 +35,10 @@ type Table struct {
 	Owners                  []string // the owners' names, sorted
 	By                      string   // the column that holds each row's owner
 
-	header  []string
-	records map[*float64][]string // each row's original CSV fields, keyed by &row[0]
+	header []string
+	// records holds the original CSV fields of each row. The key is the address of the row's first
+	// value.
+	records map[*float64][]string
 }
 
 // TablesNotice returns the sources and licences of the built-in tables.

@@ -22,8 +22,9 @@ func WithoutGrowth(s *Schema) *Schema {
 	return &out
 }
 
-// files holds the import settings that a job's schema keeps from its table's schema, so that it can
-// read the same files. It is not serialised.
+// files holds the import settings of a table's schema that are removed from a job's schema. The
+// job's schema keeps them here so that it can still read the same data files as the table. They are
+// not serialised.
 type files struct {
 	grow    bool
 	aliases map[string][]string // keyed by column name

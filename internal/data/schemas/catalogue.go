@@ -11,10 +11,10 @@ import (
 	"choir.example/internal/encoding/jsonvalue"
 )
 
-// A prediction request can name several items either as a list or as one string, because tensors
-// and parameters in the prediction protocol cannot hold lists. The string is a JSON array or a
-// space-separated list of names. If listed item names contain spaces, the longest matching name
-// wins.
+// A prediction request can name several items either as a list or as one string. The string form is
+// needed because tensors and parameters in the prediction protocol cannot hold lists. The string is
+// a JSON array or a space-separated list of names. Item names may themselves contain spaces, so the
+// string is split by matching the longest name that the schema lists.
 
 // Catalogue looks up a recommender's items by name. It is safe for concurrent use.
 type Catalogue struct {
@@ -59,8 +59,9 @@ func (c *Catalogue) id(name string) (id float64, known bool) {
 	return id, known
 }
 
-// namesIn returns the item names in a list, a string or a single number. It calls phrasesIn only if
-// it needs to split a string that contains spaces.
+// namesIn returns the item names in v, which is a list, a string or a single number. A string with
+// spaces may hold names of several words. To split such a string, namesIn calls phrasesIn for an
+// index of those names.
 func namesIn(v any, phrasesIn func(text string) phrases) (names []string, err error) {
 	if text, ok := v.(string); ok {
 		text = Composed(strings.TrimSpace(text))
@@ -102,11 +103,12 @@ func nameIn(v any) (string, error) {
 	return "", errors.New("expected a string or a number")
 }
 
-// phrases indexes the listed names that contain spaces by their first word.
+// phrases is an index of the item names that consist of several words. The key is a name's first
+// word.
 type phrases map[string][]string
 
-// phrases builds an index of the column's listed names that contain spaces. It includes only the
-// names that the want callback accepts.
+// phrases builds an index of the column's item names that consist of several words. It includes a
+// name only if the callback returns true for it.
 func (c *Column) phrases(want func(name string) bool) phrases {
 	p := phrases{}
 	for _, name := range c.Categories {

@@ -7,8 +7,8 @@ import (
 
 // A schema can grow by gaining categories, ids, wider ranges, optional columns, keys and owner
 // columns. Rows of the older schema stay valid in the grown schema as long as the old categories
-// keep their indices. They have no values for the new columns. In the other direction, Terms
-// converts rows to an older schema.
+// keep their indices. These rows have no values for the new columns. To convert rows of the grown
+// schema back to the older one, use the Terms type.
 
 // Covers reports whether s is a backward-compatible extension of older: it accepts all values that
 // older accepts, may have additional optional, key and owner columns, and is otherwise equal.
@@ -54,12 +54,18 @@ func (c *Column) Covers(older *Column) bool {
 	grown := *older
 	grown.Key = older.Key || c.Key
 	if c.Owner {
-		grown.Required = c.Required // Schema.After adjusts Required for owner columns
+		// Ignore Required when comparing owner columns, because Schema.After adjusts it to suit the
+		// older schema.
+		grown.Required = c.Required
 	}
 	switch {
-	case c.KeepsText() && older.Kind == Text: // any text features can be computed from stored text
+	// A column that stores the text itself can replace any text column, because all text features
+	// can be computed from the text.
+	case c.KeepsText() && older.Kind == Text:
 		return c.Required == older.Required
-	case c.Hashed || c.Part != "": // such columns must not change; hashes depend on the range
+	// Hashed columns and columns derived from the time must stay the same. Widening the range of a
+	// hashed column would change its hashes.
+	case c.Hashed || c.Part != "":
 	case len(older.Categories) > 0:
 		words := c.words()
 		for _, word := range older.Categories {
@@ -70,7 +76,9 @@ func (c *Column) Covers(older *Column) bool {
 		grown.Categories, grown.Max = c.Categories, c.Max
 	case c.Min <= older.Min && c.Max >= older.Max:
 		grown.Min, grown.Max = c.Min, c.Max
-		grown.LongTail = older.LongTail && c.Min >= 0 // LongTail requires Min ≥ 0
+		// If the range now includes negative numbers, LongTail must be off, because it requires
+		// Min ≥ 0.
+		grown.LongTail = older.LongTail && c.Min >= 0
 	}
 	return slices.Equal(c.Categories, grown.Categories) &&
 		reflect.DeepEqual(essence(*c), essence(grown))
@@ -126,14 +134,15 @@ func (s *Schema) After(older *Schema) *Schema {
 		})
 		c.Categories = append(slices.Clip(before.Categories), added...)
 		c.Required = c.Required && before.Required
-		// existing rows may hold n-grams hashed with the old settings
+		// Keep the older column's n-gram settings, because existing rows may hold n-grams that were
+		// hashed with them.
 		if c.KeepsText() && before.Buckets > 0 {
 			c.Length, c.Buckets, c.Words = before.Length, before.Buckets, before.Words
 			c.Characters, c.Seed = before.Characters, before.Seed
 		}
 		grown.Columns = append(grown.Columns, c)
 	}
-	next := 0 // position after the last column that is not a key or owner column
+	next := 0 // next is the index at which a new ordinary (not key or owner) column is inserted.
 	for _, c := range s.Columns {
 		k := next
 		if k == len(grown.Columns) || grown.Columns[k].Name != c.Name {
@@ -177,7 +186,8 @@ func SameInputs(a, b *Schema) bool {
 //
 //   - The schemas differ at most in their item catalogue.
 //   - No item was removed.
-//   - The label's history is the only feature that holds ids.
+//   - The only feature that holds ids is the sequence of earlier items (earlier values of the
+//     label).
 func Renumbering(s, older *Schema) []int {
 	if s.LabelColumn().Kind != ID || len(s.Tables()) != 1 || !s.Covers(older) ||
 		s.ownColumns() != older.ownColumns() || s.Inputs() != older.Inputs() {

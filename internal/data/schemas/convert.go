@@ -18,9 +18,11 @@ type Terms struct {
 	from, to           *Schema
 	fromPlaces, places []int
 	// The following slices are indexed by target column.
-	source []int       // index of the matching source column, or -1
-	words  [][]float64 // target value of each source category; nil if there are no categories
-	same   []bool      // whether values can be copied unchanged
+	source []int // index of the matching source column, or -1
+	// words[i][k] is the number that encodes the source's category k in target column i. words[i]
+	// is nil if the column has no categories.
+	words [][]float64
+	same  []bool // whether values can be copied unchanged
 }
 
 // NewTerms returns the conversion from one schema to another.
@@ -40,7 +42,9 @@ func NewTerms(from, to *Schema) *Terms {
 		}
 	}
 	for i := range to.Columns {
-		if c := &to.Columns[i]; c.gathered() { // a history maps ids like the column it is built from
+		// A history column lists earlier values of an id column, so it uses that column's id
+		// mapping.
+		if c := &to.Columns[i]; c.gathered() {
 			of := to.column(c.Of)
 			t.words[i], t.same[i] = t.words[of], t.same[i] && t.same[of]
 			if t.source[of] < 0 {
@@ -71,7 +75,9 @@ func (c *Column) Alike(other *Column) bool {
 	meaning := func(c Column) Column {
 		c = essence(c)
 		c.Required, c.LongTail, c.Key, c.Open, c.Length = false, false, false, false, 0
-		if !c.Hashed { // the range matters only for hashed ids, whose values depend on it
+		// Ignore differences in range, except for hashed ids, because the hash values depend on the
+		// range.
+		if !c.Hashed {
 			c.Min, c.Max = 0, 0
 		}
 		return c
@@ -93,8 +99,8 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 	return values
 }
 
-// respell matches a growing table's categories (words) to the categories of c, ignoring case and
-// whitespace. It writes the index of each match to the values slice.
+// respell matches the categories of a growing table to those of column c, ignoring case and
+// whitespace. If words[i] has a match, it sets values[i] to the index of that match in c.
 //
 // A table lists whichever spelling of a category it happened to import first, and this must not
 // affect how later rows are converted. So respell picks the first matching spelling in c, even if a
@@ -157,7 +163,9 @@ func (t *Terms) takesAll(i int, from *Column) bool {
 		return !slices.ContainsFunc(t.words[i], math.IsNaN)
 	case c.Kind == Numeric && t.from.Grow:
 		return true
-	case from.KeepsText() && !c.KeepsText(): // a text with no words becomes missing when hashed
+	// The target hashes the words of each text. A stored text without words would become a missing
+	// value.
+	case from.KeepsText() && !c.KeepsText():
 		return false
 	default:
 		return c.Min <= from.Min && c.Max >= from.Max
@@ -220,7 +228,9 @@ func (t *Terms) Put(row Row) bool {
 // which must be zeroed. The values argument is nil if the source schema has no matching column.
 func (t *Terms) convert(i int, values, into []float64) {
 	switch c := &t.to.Columns[i]; {
-	case c.Kind == Text: // the source lacks this column; the zeros already mean missing
+	// A text column gets here only if the source schema lacks it. The output is already zeroed,
+	// which means a missing text.
+	case c.Kind == Text:
 	case c.Kind == Sequence:
 		free := len(into)
 		for _, id := range slices.Backward(values) {
@@ -234,7 +244,7 @@ func (t *Terms) convert(i int, values, into []float64) {
 	default:
 		into[0] = t.word(i, values[0], c.firstWord())
 		if c.Kind == Numeric && t.from.Grow {
-			into[0] = min(max(into[0], c.Min), c.Max) // preserves NaN
+			into[0] = min(max(into[0], c.Min), c.Max) // a missing value (NaN) stays NaN
 		}
 		if (c.Kind == Numeric || c.Kind == ID) && (into[0] < c.Min || into[0] > c.Max) {
 			into[0] = math.NaN()
@@ -242,9 +252,9 @@ func (t *Terms) convert(i int, values, into []float64) {
 	}
 }
 
-// word converts x, the number of a category or listed id in the source, to the corresponding number
-// in target column i. The source's numbering starts at the argument first. If the column has no
-// categories or listed ids, x is returned unchanged.
+// word translates x, the number of a category or listed id, from the source schema to target column
+// i. The last argument is the number of the source's first entry: 0 for categories and 1 for ids.
+// If the column has no categories or listed ids, x is returned unchanged.
 func (t *Terms) word(i int, x, first float64) float64 {
 	switch words := t.words[i]; {
 	case words == nil:

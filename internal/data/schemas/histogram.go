@@ -42,13 +42,14 @@ func (c *Column) origin() float64 {
 	return 0
 }
 
-// position converts a value to the float32 coordinate used by histograms, bins and ramps: it
-// subtracts origin and clamps the result.
+// position converts a column value to the float32 that histograms and quantile encodings work with.
+// It subtracts the column's origin (an offset that preserves precision) and clamps the result to
+// ±maxMagnitude.
 func position(x, origin float64) float32 {
 	return float32(min(max(x-origin, -maxMagnitude), maxMagnitude))
 }
 
-// countIn adds a position to a histogram.
+// countIn counts one value in a histogram. x must be a result of the position function.
 func countIn(histogram []int64, x float32) {
 	if x >= minWhole && x < minWhole+wholes && x == float32(int(x)) {
 		histogram[int(x)-minWhole]++
@@ -84,7 +85,10 @@ func checkHistogram(histogram []int64, values int64) error {
 		return fmt.Errorf("the histogram has %d values; expected %d", total, values)
 	}
 	for at := wholes + levelLen; at < histogramLen; at += levelLen {
-		var surplus [16]int64 // this level's count minus the previous level's, by the 4 bits they share
+		// Each level subdivides the cells of the previous level, so the cell numbers of the two
+		// levels have 4 bits in common. For each value of these bits, surplus is the difference
+		// between the two levels' counts.
+		var surplus [16]int64
 		for i := range levelLen {
 			surplus[i/16] += histogram[at+i]
 			surplus[i%16] -= histogram[at-levelLen+i]
@@ -97,24 +101,27 @@ func checkHistogram(histogram []int64, values int64) error {
 	return nil
 }
 
-// atom is a point mass: the lower bound of a histogram cell and the estimated number of values in
-// it.
+// atom represents all values in one histogram cell as a single weighted point. It holds the cell's
+// lower bound and the estimated number of values in the cell.
 type atom struct {
 	at    float32
 	count float64
 }
 
-// minCellShare limits how far cells are subdivided. A cell that holds less than this fraction of
-// all values is left whole. The fraction is an eighth of what one quantile bin holds.
+// minCellShare limits how finely a histogram is decoded. A cell that holds less than this fraction
+// of all values is not split into smaller cells. The fraction is about an eighth of what one
+// quantile bin holds.
 const minCellShare = 1.0 / 2048
 
-// atomsOf decodes a validated histogram into atoms in increasing order. It distributes a cell's
-// values among its subcells in proportion to their counters. The result is exact unless the
-// subcells share counters with other non-empty cells.
+// atomsOf decodes a validated histogram into weighted points (atoms), in increasing order. It
+// distributes each cell's values among the cell's subcells in proportion to their counters. The
+// result is exact unless the subcells share counters with other non-empty cells.
 func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 	origin := c.origin()
 	low, high := position(c.Min, origin), position(c.Max, origin)
-	add := func(at float32, count float64) { // clamp, since a cell may start outside the range
+	// A histogram cell may start outside the column's range, so add clamps each point to that
+	// range.
+	add := func(at float32, count float64) {
 		atoms = append(atoms, atom{min(max(at, low), high), count})
 	}
 	var unfold func(level int, cell uint32, count float64)
@@ -145,7 +152,8 @@ func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 	return merged(atoms)
 }
 
-// lowerEnd returns the float32 that a key encodes. Keys that encode NaN yield an infinity.
+// lowerEnd converts a histogram key, which is a float32 with its bits changed to sort like an
+// integer, back to the float32. It returns an infinity for a key that encodes NaN.
 func lowerEnd(key uint32) float32 {
 	const infinity = 0xff << 23
 	if key>>31 == 0 {
@@ -154,7 +162,7 @@ func lowerEnd(key uint32) float32 {
 	return math.Float32frombits(min(key&^(1<<31), infinity))
 }
 
-// merged sorts the atoms and merges those that have the same position.
+// merged sorts the weighted points by value and combines points that have the same value.
 func merged(atoms []atom) (out []atom) {
 	slices.SortStableFunc(atoms, func(a, b atom) int { return cmp.Compare(a.at, b.at) })
 	for _, a := range atoms {
@@ -167,8 +175,9 @@ func merged(atoms []atom) (out []atom) {
 	return out
 }
 
-// divide splits the atoms into at most n groups of roughly equal count. A frequent value gets its
-// own group. If there are at most n atoms, each gets its own group.
+// divide splits sorted, weighted points (atoms) into at most n groups of roughly equal total
+// weight. A frequent value gets its own group. If there are at most n points, each gets its own
+// group.
 func divide(atoms []atom, n int) [][]atom {
 	pack := func(limit float64) (groups [][]atom) {
 		from, count := 0, 0.0
@@ -182,7 +191,8 @@ func divide(atoms []atom, n int) [][]atom {
 		}
 		return append(groups, atoms[from:])
 	}
-	tooFew, enough := 0.0, countOf(atoms) // bisection bounds on the number of values per group
+	// Use bisection to find the smallest number of values per group that gives at most n groups.
+	tooFew, enough := 0.0, countOf(atoms)
 	for range 40 {
 		if middle := (tooFew + enough) / 2; len(pack(middle)) > n {
 			tooFew = middle
@@ -200,8 +210,8 @@ func countOf(atoms []atom) (count float64) {
 	return count
 }
 
-// quantile returns the first position at which the cumulative count reaches the given fraction of
-// the total.
+// quantile returns the first value at which the cumulative count of the points reaches the given
+// fraction of their total count.
 func quantile(atoms []atom, share float64) float32 {
 	rest := float64(share * countOf(atoms))
 	for _, a := range atoms {

@@ -58,7 +58,8 @@ func (h *Holdings) Add(row Row) {
 	of := h.byOwner[owner]
 	at := of.after(row[h.time])
 	if at < len(of.items) {
-		of.items = slices.Clone(of.items) // a caller may still hold the old slice
+		// Copy before inserting in the middle, because a caller may still be reading the old slice.
+		of.items = slices.Clone(of.items)
 	}
 	h.byOwner[owner] = holding{slices.Insert(of.items, at, int32(row[h.item])),
 		slices.Insert(of.times, at, row[h.time])}
@@ -97,10 +98,13 @@ func (h *Holdings) Before(rows []Row) (items [][]int32) {
 	return items
 }
 
-// Complete prepares a row for prediction. It fills an empty history with the owner's newest items,
-// and a missing time with the current time (now, in Unix seconds). It returns all of the owner's
-// items, which the caller must not modify. The stranger result is true if the row has no history
-// and no items are recorded for the owner that it names.
+// Complete prepares a row for prediction. If the row's history column is empty, it is filled with
+// the customer's newest items. If the row's time is missing, it is set from now, the current time
+// in Unix seconds.
+//
+// The first result lists all of the customer's items, and the caller must not modify it. The second
+// result is true for an unknown customer: the row names a customer but has no history, and no items
+// are recorded for that customer.
 func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool) {
 	if row[h.time] != row[h.time] {
 		row[h.time] = h.present(row[h.owner], now)

@@ -102,8 +102,9 @@ func (c *Column) checkWords() error {
 	return nil
 }
 
-// numbered replaces the string ids in v with their numbers, if c is a history column of string ids.
-// For any other column it returns v unchanged. See ReadInputs for the unseen callback.
+// numbered converts the string ids in v to their numbers if c is a history column, which lists the
+// ids of earlier rows. It returns v unchanged for other columns, and if the ids are not strings.
+// The callback receives unknown ids, as described for ReadInputs.
 func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) {
 	if !c.gathered() || !s.Columns[s.column(c.Of)].named() {
 		return v, nil
@@ -135,8 +136,8 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	return out, nil
 }
 
-// names splits the value of row k into string ids. The argument named of is the id column to which
-// the ids belong. See namesIn.
+// names splits the value of row k, which is a list or a string, into string ids. The second
+// argument is the column that lists these ids. It is needed to recognise ids that contain spaces.
 func (v *Values) names(k int, of *Column) ([]string, error) {
 	var value any = v.text(k)
 	if v.Mixed != nil && v.Mixed[k] != nil {

@@ -64,8 +64,8 @@ func (b *RowBuffer) make(n, width int) []Row {
 }
 
 // Unseen is a callback for a value that a column does not accept, such as a new category or an
-// out-of-range number. Its last two arguments describe the problem (why) and what was used in place
-// of the value (taken).
+// out-of-range number. The third argument describes the problem. The fourth describes what was used
+// in place of the value.
 type Unseen func(column string, row int, why, taken string)
 
 // RowsFromInputs builds n rows from the inputs of a prediction request. Each input is a column of n
@@ -160,8 +160,8 @@ func (s *Schema) ReadInputs(
 	return rows, nil
 }
 
-// indexIfWide returns columnsByName, or nil if there are so few columns that a linear search is
-// faster.
+// indexIfWide returns a map from column name to column index. It returns nil if the schema has so
+// few columns that a linear search is faster.
 func (s *Schema) indexIfWide() map[string]int {
 	const few = 64
 	if len(s.Columns) <= few {
@@ -208,9 +208,9 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 	return min(len(rows), v.Len())
 }
 
-// fromValues parses the value of row k and writes the result to the into slice. If the unseen
-// callback is not nil, a value that the column does not accept is replaced where possible and
-// reported to the callback.
+// fromValues parses the value of row k and writes the result to the slice. A value that the column
+// does not accept is normally an error. If the callback is not nil, such a value is instead
+// replaced where possible, and reported to the callback.
 func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (err error) {
 	switch {
 	case v.Mixed != nil:
@@ -241,10 +241,13 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 // categories or within its range.
 type unseenError struct {
 	why string
-	// instead holds the replacement for the rejected value, or nil if there is none. If it is
-	// shorter than the column, as for a sequence, it is padded with leading zeros.
+	// The field instead holds the replacement for the rejected value, or nil if there is none. The
+	// replacement for a sequence may be shorter than the column, and is then padded with leading
+	// zeros.
 	instead []float64
-	newID   bool // whether the value is a valid id above the column's current Max
+	// newID is true if the value is a valid id that the column does not have yet, because it is
+	// unlisted or above Max.
+	newID bool
 }
 
 // ErrNewID is wrapped by errors about an id that is not in the schema yet.
@@ -260,7 +263,9 @@ func (c *Column) outside(x float64) error {
 	switch {
 	case c.Kind == Numeric:
 		e.instead = []float64{min(max(x, c.Min), c.Max)}
-	case c.Min > 0 && x == math.Trunc(x): // models see a missing id as 0, so 0 must not be a real id
+	// An unknown id can be treated as missing only if Min > 0. Models receive a missing id as 0, so
+	// 0 must not be a real id.
+	case c.Min > 0 && x == math.Trunc(x):
 		e.instead = []float64{math.NaN()}
 	}
 	return e
@@ -278,7 +283,8 @@ func (c *Column) notInSequence(ids []float64, at int) error {
 	return e
 }
 
-// taken describes, for a warning, what was used in place of an unaccepted value.
+// taken returns a description of the replacement for a value that the column did not accept. The
+// description is used in a warning.
 func (c *Column) taken(instead []float64) string {
 	switch {
 	case c.Kind == Numeric:

@@ -2,13 +2,13 @@ package schemas
 
 import "slices"
 
-// Join merges s with a table's current schema (held). This lets a user keep using the original
-// schema file after the table has grown.
+// Join merges s with the argument, which is a table's current schema. This lets a user keep using
+// the original schema file after the table has grown.
 //
 // The first result is s plus the categories, ranges, keys and columns that the table has gained.
-// The second is the table's schema with the Open and LongTail settings of s. Changing these is
-// safe, because stored values do not depend on them. If the schemas are compatible, the first
-// result covers the second.
+// The second is the table's schema with the Open and LongTail settings of s. These two settings can
+// be changed safely, because stored values do not depend on them. If the schemas are compatible,
+// the first result is a backward-compatible extension of the second (see Covers).
 func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
@@ -38,9 +38,10 @@ func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	return &out, &was
 }
 
-// mayRename reports whether s may have renamed a column of the table's schema (held). This is the
-// case if each schema has a column that the other neither lists nor ignores. Keeping both columns
-// could then split one column's data in two.
+// mayRename reports whether s may have renamed a column of the argument, which is a table's current
+// schema. A rename is suspected if each schema has a column that the other neither lists nor
+// ignores. Merging the schemas could then split one column's data between the old name and the new
+// name.
 func (s *Schema) mayRename(held *Schema) bool {
 	beyond := func(s, other *Schema) bool {
 		return slices.ContainsFunc(s.Columns, func(c Column) bool {
@@ -50,8 +51,9 @@ func (s *Schema) mayRename(held *Schema) bool {
 	return beyond(s, held) && beyond(held, s)
 }
 
-// join merges column c of s with the table's column of the same name (old), as described for Join.
-// It modifies the table's column.
+// join returns column c of s, extended by the categories, range and key setting of the table's
+// column of the same name. It also copies the Open and LongTail settings to the table's column,
+// which is the second argument.
 func (s *Schema) join(c Column, old *Column) Column {
 	if c.Kind != old.Kind || c.Hashed != old.Hashed || c.named() != old.named() {
 		return c

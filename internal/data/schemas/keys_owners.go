@@ -9,9 +9,9 @@ import (
 	"slices"
 )
 
-// The columns with Key set together identify a row. They may also be ordinary columns, such as an
-// item or a time. A column of kind Key serves only as a key: it stores a hash of its text, and
-// models do not read it.
+// A row is identified by the combined values of all columns that set Key. Ordinary columns, such as
+// an item or a time, can be part of this key. A column of kind Key, in contrast, has no other use:
+// it stores a hash of its text, and models do not read it.
 
 // A column of kind Key stores a 104-bit hash as keyValues integers of keyBits each. With a billion
 // distinct keys, the probability of any collision is below 1e-13.
@@ -30,7 +30,9 @@ func (c *Column) completeIdentity() {
 	switch {
 	case c.Owner && bare:
 		c.Kind, c.Hashed = ID, true
-	case c.Key && bare, c.Kind == Key: // files need the key, but older rows and feedback may lack it
+	// The key column is not marked as required. Files must contain the key, but older rows and
+	// feedback rows may lack it.
+	case c.Key && bare, c.Kind == Key:
 		c.Kind, c.Key, c.Hashed, c.Required = Key, true, false, false
 	}
 }

@@ -12,26 +12,27 @@ import (
 // were computed.
 type Pieces struct {
 	Origin float64 // subtracted from a value before it is compared with Edges
-	// Edges is in increasing order. Bin k+1 starts at edge k, and bin 1 also holds the values below
-	// the first edge. Ramp k rises from edge k to edge k+1.
+	// Edges holds the boundaries of the bins or ramps, in increasing order. Bin k+1 starts at
+	// Edges[k], and bin 1 also holds the values below the first edge. Ramp k is a model input that
+	// rises linearly from Edges[k] to Edges[k+1].
 	Edges []float32
 	// Centres and Slopes define the ramps. The model input for a ramp is (x − centre)·slope, where
 	// x is clamped to the ramp's edges.
 	Centres, Slopes []float32
-	// Missing is the value of the missing-value indicator that accompanies the ramps. It is 0 if
-	// the column had no missing values, because the indicator's weights would be untrained. A
-	// missing value is then treated as an average value.
+	// Missing is the value of an extra model input that indicates a missing value in the piecewise
+	// linear encoding. It is 0 if the column had no missing values, because the weights of that
+	// input would be untrained. A missing value is then treated as an average value.
 	Missing float32
 
 	// shares holds two numbers per edge: the fraction of values that equal the edge, and the
 	// fraction that lie between it and the next edge.
 	shares []float32
-	// atEdges caches the values of all ramps at each edge. Between two edges, only one ramp
-	// changes.
+	// atEdges caches the piecewise linear encoding of each edge. A value between two edges has the
+	// same encoding as the lower edge, except for one input.
 	atEdges []float32
 }
 
-// binsOf divides the atoms into at most n quantile bins.
+// binsOf returns at most n quantile bins for the distribution that the weighted points describe.
 func binsOf(atoms []atom, n int) *Pieces {
 	p := &Pieces{}
 	for _, group := range divide(atoms, n) {
@@ -42,22 +43,25 @@ func binsOf(atoms []atom, n int) *Pieces {
 }
 
 const (
-	// outerShare is the fraction of a ramp's values that is ignored as outliers when the slopes of
-	// the first and last ramp are chosen. Otherwise a single outlier could flatten those ramps.
+	// outerShare is the fraction of values that are ignored as outliers in the first and last
+	// segment of a piecewise linear encoding. They are ignored when the segment's slope is chosen,
+	// because a single outlier could otherwise make the segment almost flat.
 	outerShare = 1.0 / 16
-	// outerHeight limits how far the first and last ramp are extended, as a multiple of their
-	// normal height. They are extended to cover extreme values, because the label may keep growing
-	// along a column's long tail.
+	// outerHeight limits how far the first and last segment of a piecewise linear encoding are
+	// extended, as a multiple of a segment's normal height. These segments are extended to cover
+	// extreme values, because the label may keep growing along a column's long tail.
 	outerHeight = 4
 	// maxSlope keeps the slope finite when two edges are extremely close.
 	maxSlope = 0x1p100
 )
 
-// rampsOf returns at most n ramps for the distribution that the atoms describe. Each ramp has mean
-// 0. The height argument is how much a ramp rises from one quantile to the next.
+// rampsOf returns a piecewise linear encoding with at most n segments (ramps) for the distribution
+// that the weighted points describe. Each ramp is one model input with mean 0. The height argument
+// is how much a ramp rises from one quantile to the next.
 func rampsOf(atoms []atom, n int, height float64) *Pieces {
 	groups := divide(atoms, n)
-	if len(atoms) == n+1 { // n ramps have n+1 edges, so every value can be an edge
+	// n segments have n+1 boundaries, so each of the n+1 distinct values can be a boundary.
+	if len(atoms) == n+1 {
 		groups = divide(atoms, n+1)
 	}
 	edges := []float32{quantile(groups[0], outerShare)}
@@ -86,7 +90,7 @@ func rampsOf(atoms []atom, n int, height float64) *Pieces {
 	return p
 }
 
-// tabulate fills atEdges.
+// tabulate computes the piecewise linear encoding of every edge and caches it in p.atEdges.
 func (p *Pieces) tabulate() {
 	for _, edge := range p.Edges {
 		for k := range p.Slopes {
@@ -95,20 +99,21 @@ func (p *Pieces) tabulate() {
 	}
 }
 
-// ramp returns the value of ramp k at a position.
+// ramp returns model input k of the piecewise linear encoding of a value. The value must already
+// have p.Origin subtracted.
 func (p *Pieces) ramp(k int, at float32) float32 {
 	return (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * p.Slopes[k]
 }
 
-// stretched returns the position at which the first or last ramp reaches outerHeight if it is
-// extended beyond its outer edge.
+// stretched extends the first or last segment of a piecewise linear encoding outwards, to
+// outerHeight times its width. It takes the segment's two edges and returns the new outer edge.
 func stretched(inner, outer float32) float32 {
 	return position(float64(inner)+float64(outerHeight*(float64(outer)-float64(inner))), 0)
 }
 
-// rampHeight returns a ramp height that bounds the total variance of all ramps, so that one
-// learning rate suits tables with few and with many columns. A column with 16 ramps of height 1 has
-// a variance of about 3.
+// rampHeight returns how much each segment (ramp) of the piecewise linear encoding rises. The
+// height is chosen to bound the total variance of all ramps, so that one learning rate suits tables
+// with few and with many columns. A column with 16 ramps of height 1 has a variance of about 3.
 func rampHeight(numbers, ramps int) float64 {
 	return min(1, math.Sqrt(16*maxRamps/float64(numbers*ramps)))
 }
@@ -141,8 +146,9 @@ func (p *Pieces) bin(x float32) int {
 	return k
 }
 
-// writeRows is like the write method, but handles up to chunkRows rows at once, including missing
-// values. It runs a branch-free binary search for all rows together, which is several times faster.
+// writeRows encodes one numeric column of up to chunkRows rows as a bin number or as piecewise
+// linear inputs, and writes them to x. Values may be missing. It runs a branch-free binary search
+// for all rows together, which is several times faster than one search per row.
 func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int) {
 	var at [chunkRows]float32
 	var found [chunkRows]uint8
@@ -177,7 +183,8 @@ func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int)
 	}
 }
 
-// write writes the model inputs for a position to x, which must be zeroed.
+// write encodes one value as a bin number or as piecewise linear inputs, and writes the result to
+// x, which must be zeroed. The value must already have p.Origin subtracted.
 func (p *Pieces) write(v view, at float32, x []float32) {
 	if v.bins > 0 {
 		x[0] = float32(p.bin(at) + 1)
@@ -188,7 +195,9 @@ func (p *Pieces) write(v view, at float32, x []float32) {
 	}
 }
 
-// draw samples a position according to p.shares, uniformly between adjacent edges.
+// draw samples a random value, relative to p.Origin, from the column's distribution. It picks an
+// edge or an interval between two edges with the probabilities in p.shares. Within an interval, the
+// value is uniformly distributed.
 func (p *Pieces) draw(rng *rand.Rand) float32 {
 	u := rng.Float32()
 	for i, share := range p.shares[:len(p.shares)-2] {

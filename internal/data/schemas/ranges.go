@@ -25,7 +25,7 @@ func PaddedRange(low, high float64) (from, to float64) {
 // RoundDigits rounds x to 12 significant digits, which removes floating-point noise.
 func RoundDigits(x float64) float64 {
 	x, _ = strconv.ParseFloat(strconv.FormatFloat(x, 'g', 12, 64), 64)
-	return x + 0 // avoids -0
+	return x + 0 // adding 0 turns -0 into 0
 }
 
 // RoundUp rounds x up to the next number in the series 1, 2, 5, 10, 20, 50 and so on.

@@ -6,18 +6,21 @@ import (
 	"slices"
 )
 
-// Imported models use raw inputs, because they scale or encode values themselves. Raw inputs use
-// the same statistics as standard inputs, but only to impute missing values and to generate
+// With raw inputs, column values are passed to the model without standardisation or one-hot
+// encoding. Imported models need this, because they scale or encode values themselves. The usual
+// column statistics are still collected, but only to impute missing values and to generate
 // synthetic rows.
 
 // IsRaw reports whether the schema's inputs are [InputsRaw] or [InputsRawNaN].
 func IsRaw(s *Schema) bool { return s.view.raw != "" }
 
-// isRaw reports whether the column is passed to the model as a single raw input. This is never true
-// for id columns, because their encoding is the same for every kind of inputs.
+// isRaw reports whether the column's value is passed to the model unchanged, as a single input.
+// This applies to numeric, boolean and category columns if the schema uses raw inputs. It never
+// applies to id columns, which are always encoded in the same way.
 func (s *Schema) isRaw(c *Column) bool { return IsRaw(s) && (c.Kind == Numeric || c.choices() > 0) }
 
-// rawFeatures is like columnStats.features for raw column i.
+// rawFeatures copies the value of column i from each row k to x[k*width], without standardising it.
+// The value is at row[from]. A missing value is replaced by the result of MissingOf.
 func (t *Statistics) rawFeatures(i int, rows []Row, from int, x []float32, width int) {
 	missing := MissingOf(t, i)
 	for k, row := range rows {
@@ -104,7 +107,8 @@ func TargetOf(s *Schema) *Column {
 // linear one. It transforms two points back: the mean, and the mean plus one standard deviation.
 // The distance between them is the new standard deviation.
 func (cs *columnStats) withoutLogarithm(c *Column) columnStats {
-	// Rounding to float32 hides differences between processors in the last bit of exp.
+	// The results of math.Exp can differ between processors in the last bit. The unscaled method
+	// rounds to float32, which hides that difference.
 	mean, high := float64(cs.unscaled(c, cs.mean)), float64(cs.unscaled(c, cs.mean+cs.std))
 	span := c.Max - c.Min
 	return columnStats{low: c.Min, span: span, mean: (mean - c.Min) / span,
@@ -130,7 +134,7 @@ func Spreads(t *Statistics) (all []Spread) {
 			all = append(all, make([]Spread, s.width(c))...)
 		case c.Kind == Numeric:
 			all = append(all, t.columns[i].spread(c))
-		default: // a boolean or a category index
+		default: // the column is a boolean or a category
 			half := float64(max(c.choices()-1, 1)) / 2
 			all = append(all, Spread{half, half})
 		}
@@ -144,7 +148,8 @@ func (cs *columnStats) spread(c *Column) Spread {
 	mean := float64(cs.unscaled(c, cs.mean))
 	deviation := max(float64(cs.unscaled(c, cs.mean+2*cs.std))-mean,
 		mean-float64(cs.unscaled(c, cs.mean-2*cs.std))) / 2
-	if deviation < 1e-30 { // the inverse could overflow a float32
+	// Treat a tiny standard deviation as zero, because its reciprocal could overflow a float32.
+	if deviation < 1e-30 {
 		return Spread{}
 	}
 	return Spread{mean, deviation}

@@ -7,10 +7,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// WithGaps returns a copy of t, which must be statistics for raw inputs, that replaces missing
-// inputs with an imported model's own fill values. The gaps argument maps column names to fill
-// values. A fill value is the constant of the model's imputer or, for a category, the index after
-// the last category. Other columns keep their default imputed values.
+// WithGaps returns a copy of t that replaces missing values in the way that an imported model
+// expects. t must be statistics for raw inputs. The map gives the replacement value for each column
+// name. A replacement is the constant of the model's imputer or, for a category, the index after
+// the last category. Columns that are not in the map keep their default imputed values.
 func WithGaps(t *Statistics, gaps map[string]float32) *Statistics {
 	own := *t
 	own.columns = slices.Clone(t.columns)
@@ -28,7 +28,8 @@ func (s *Schema) takesGap(c *Column, gap float32) bool {
 		(c.Kind != Category || gap == float32(len(c.Categories)))
 }
 
-// gapColumns returns the indices of the columns that have a model-specific fill value.
+// gapColumns returns the indices of the columns for which an imported model has its own replacement
+// for missing values.
 func (t *Statistics) gapColumns() (columns []int) {
 	for i := range t.columns {
 		if t.columns[i].gap != nil {
@@ -38,8 +39,9 @@ func (t *Statistics) gapColumns() (columns []int) {
 	return columns
 }
 
-// writeGaps encodes the fill values. It identifies columns by their position among the model's
-// inputs, because the model may later be given a schema with different key and owner columns.
+// writeGaps encodes an imported model's own replacements for missing values. It identifies columns
+// by their position among the model's inputs, because the model may later be given a schema with
+// different key and owner columns.
 func (t *Statistics) writeGaps(w *canon.Writer) {
 	if t.gapColumns() == nil {
 		return

@@ -53,7 +53,9 @@ func (s *Schema) rawRow(row Row, places []int, x []float32) {
 		case c.Kind == Numeric:
 			values[0] = min(max(v, c.Min), c.Max) // float32 rounding can push v out of range
 		case c.choices() > 0 && (v < 0 || v >= float64(c.choices()) || v != math.Trunc(v)):
-			values[0] = math.NaN() // v is the model's fill value, so the input was missing
+			// v is not a valid category index or boolean, so it is the model's replacement for a
+			// missing value.
+			values[0] = math.NaN()
 		}
 		x = x[len(values):]
 	}

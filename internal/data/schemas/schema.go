@@ -178,7 +178,9 @@ func (s *Schema) Validate() error {
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if ignored[c.Name] && c.Kind != Key { // jobs list key columns in Ignore; see WithoutKeys
+		// A column of kind Key may also be listed in Ignore, because WithoutKeys lists such columns
+		// there in a job's schema.
+		if ignored[c.Name] && c.Kind != Key {
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
 				setting.Errorf("name", " %q is also listed under ignore; remove it from that list", c.Name)))
 		}
@@ -451,9 +453,9 @@ func (s *Schema) Tables() (tables []int) {
 	return tables
 }
 
-// IDColumn returns two column indices. The first is that of the first feature column that needs an
-// embedding (ids, sequences or hashed text). The second is that of the first feature column that
-// does not. An index is -1 if there is no such column.
+// IDColumn finds the first feature column that needs an embedding (ids, sequences or hashed text),
+// and the first feature column that does not. It returns their indices in that order. An index is
+// -1 if there is no such column.
 func (s *Schema) IDColumn() (ids, plain int) {
 	ids, plain = -1, -1
 	for i := range s.Columns {
@@ -551,7 +553,9 @@ func (c *Column) width() int {
 	case c.Kind == Image:
 		return pixelsOf(c.Shape)
 	case c.Encoder != "":
-		return max(c.Dim, 1) // Dim is set only in a job's schema, not in a table's
+		// The embedding dimension Dim is set only in a job's schema. In a table's schema it is 0,
+		// so count one feature.
+		return max(c.Dim, 1)
 	case c.Kind == Text:
 		return c.Length
 	}

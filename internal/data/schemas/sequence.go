@@ -106,9 +106,9 @@ func NewGathering(s *Schema) *Gathering {
 // rows.
 func (s *Schema) Gathers() bool { return NewGathering(s) != nil }
 
-// Gather rebuilds the histories of rows from several files in place, as if they came from one file
-// in this order. If a row already has a longer history, because it was supplied in a prediction
-// request, that history is kept.
+// Gather recomputes the history columns of the rows in place. It is for rows from several files,
+// and treats them as one file in the given order. A row keeps its existing history if that is
+// longer than the recomputed one, which happens if a prediction request supplied the history.
 func (s *Schema) Gather(rows []Row) {
 	g := NewGathering(s)
 	if g == nil {
@@ -160,8 +160,9 @@ func (g *Gathering) time() int {
 	return -1
 }
 
-// gather writes the current history to column i of the row, and then appends the row's id to that
-// history.
+// gather fills history column i of the row with the ids from the same user's earlier rows. It then
+// records the row's own id for that user's later rows, unless the row's label is false. The map
+// holds the ids recorded so far for each user.
 func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	c := &g.schema.Columns[i]
 	by, of := row[g.places[g.schema.column(c.By)]], row[g.places[g.schema.column(c.Of)]]

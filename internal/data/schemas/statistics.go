@@ -131,7 +131,8 @@ type columnStats struct {
 	values    int64     // number of rows in which the value is not missing
 	pieces    *Pieces   // numeric: the quantile bins or ramps; nil for standard inputs
 	centre    []float32 // text with an encoder: the mean embedding; nil if there is no centring
-	// raw inputs: the model's fill value for a missing input; if nil, standIn is used
+	// gap is an imported model's own replacement for a missing value, used with raw inputs. If it
+	// is nil, the default imputed value is used.
 	gap *float32
 }
 
@@ -160,8 +161,8 @@ func (s *Schema) checkLen(sums []int64, want int) error {
 	return nil
 }
 
-// fromSums builds statistics from the sums that precede the histograms. The caller must add the
-// Pieces.
+// fromSums builds a Statistics from the summed column statistics, without their histograms. It does
+// not compute quantile boundaries (Pieces), so the caller must add them if they are needed.
 func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
 	t := &Statistics{schema: s, sums: slices.Clone(sums)}
 	sums, classes := sums[:s.standardLen()], sums[s.standardLen():]
@@ -265,9 +266,9 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 		shares: []float64{float64(sums[1]) / float64(max(sums[0], 1))}}, nil
 }
 
-// checkNumeric checks that the sums of a numeric column are consistent. Values at the minimum
-// contribute 0 to the sum, other values contribute at most StatGrid, and v² ≤ v holds in [0, 1]
-// even after rounding.
+// checkNumeric returns an error if the sums of a numeric column are impossible. Values are scaled
+// to [0, 1], so a value at the minimum adds 0 to the sum and any other value adds at most StatGrid.
+// The sum of squares cannot exceed the sum, because v² ≤ v holds in [0, 1] even after rounding.
 func checkNumeric(sums []int64) error {
 	count, atMin, sum, squares := sums[0], sums[1], sums[2], sums[3]
 	switch {
@@ -444,7 +445,9 @@ func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32,
 			}
 		}
 	case Numeric:
-		if cs.pixel { // must give exactly the same bits as the features of image data sets
+		// Scale pixels to [0, 1]. The result must be bit-identical to the features of an image data
+		// set.
+		if cs.pixel {
 			share := float32(1 / cs.span)
 			for k, row := range rows {
 				if v := row[from]; !math.IsNaN(v) {

@@ -13,8 +13,10 @@ import (
 // The sums have the same layout as those of Collect, but count missing values instead of present
 // ones. All sums are in units of 1/boundedGrid.
 type Bounded struct {
-	Sums            []int64
-	Moments, Shares BoundedPart // two subsets of Sums, clipped separately; all other sums are 0
+	Sums []int64
+	// Moments and Shares are two subsets of Sums that are clipped separately. Moments covers the
+	// sums of values and of squares, and Shares covers the counts. All other sums are 0.
+	Moments, Shares BoundedPart
 }
 
 // BoundedPart describes a subset of Bounded.Sums. Places holds the indices of those sums. Norm is
@@ -84,11 +86,12 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 			}
 		}
 	})
-	// The norm for Moments is well below the worst case. Few numbers are near the top of their
-	// range, so clipping them costs less accuracy than the extra noise for a larger norm would. The
-	// norm for Shares is the worst case: a row contributes at most 1 per column.
+	// Choose the clipping norms. The norm for Moments (sums and sums of squares) is well below the
+	// worst case. Few numbers are near the top of their range, so clipping them costs less accuracy
+	// than the extra noise for a larger norm would. The norm for Shares (counts) is the worst case,
+	// in which a row contributes 1 per column.
 	norm := max(1.5, math.Sqrt(moments)/3)
-	if vectors > 0 { // each embedding has unit length
+	if vectors > 0 { // Each text embedding has unit length, so it adds 1 to the squared norm.
 		norm = math.Sqrt(vectors + min(moments, 1)*norm*norm)
 	}
 	b.Moments.Norm = boundedGrid * norm
@@ -117,9 +120,10 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return b
 }
 
-// add adds one privacy unit's sums to the given subset of b.Sums. It first divides the unit's sums
-// by the last argument, the value that represents 1, and clips them to the subset's norm. Clipping
-// is done on integers, so the bound holds exactly.
+// add clips the contribution of one privacy unit (a row, or all rows of a user) and adds it to the
+// given subset of b.Sums. The unit's sums are first normalised by dividing them by the last
+// argument. They are then clipped to the subset's norm. Clipping is done on integers, so the bound
+// holds exactly.
 func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
 	q := make([]int32, len(part.Places))
 	for k, at := range part.Places {
@@ -167,8 +171,8 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 }
 
 // nearestMoments stores a numeric column's noisy sum and sum of squares in the sums slice. Noise
-// can make them impossible, so it first moves them to the nearest possible values. The counts in
-// the slice must already be set.
+// can produce values that no real data could have, such as a negative variance, so both are first
+// clamped to the nearest possible values. The counts in the slice must already be set.
 func nearestMoments(sums []int64, sum, squares float64) {
 	const minVariance = minDeviation * minDeviation
 	n := float64(sums[0])

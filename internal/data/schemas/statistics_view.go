@@ -9,8 +9,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// With piecewise inputs or bins, the standard sums are followed by the class counts of a category
-// label and a histogram of each numeric column.
+// A job that encodes numbers by their quantiles (InputsPiecewise or InputsBins) needs extra
+// statistics. After the usual sums come the number of rows in each class, if the label is a
+// category, and then a histogram of each numeric column.
 
 // classLen returns the number of class counts in the statistics.
 func (s *Schema) classLen() int {
@@ -68,7 +69,8 @@ func (t *Statistics) setClasses(counts []int64) error {
 	return nil
 }
 
-// cutColumns sets the Pieces of each column that needs them, calling next for each in column order.
+// cutColumns sets the quantile boundaries (Pieces) of each numeric column that is encoded by its
+// quantiles. It gets the boundaries from the callback, which it calls in column order.
 func (t *Statistics) cutColumns(next func(c *Column, values int64) (*Pieces, error)) error {
 	for i := range t.schema.Columns {
 		c, cs := &t.schema.Columns[i], &t.columns[i]
@@ -162,14 +164,14 @@ func (t *Statistics) LabelShares() []float64 { return slices.Clone(t.labelShares
 // Rows returns the number of rows that the statistics sum over.
 func (t *Statistics) Rows() int64 { return t.rows }
 
-// changes reports whether the schema uses piecewise inputs or bins, and the column is therefore
-// encoded differently than with standard inputs.
+// changes reports whether the column's encoding differs from the standard one because the schema
+// uses InputsPiecewise or InputsBins.
 func (s *Schema) changes(c *Column) bool {
 	return s.hasQuantiles(c) || s.view.cuts() && c.choices() > 0
 }
 
-// viewFeatures is like the features method, for a column whose encoding changes with piecewise
-// inputs or bins.
+// viewFeatures writes one column's features for all rows to x, encoded for InputsPiecewise or
+// InputsBins. The column's value is row[from], and the features of row k start at x[k*width].
 func (cs *columnStats) viewFeatures(v view, rows []Row, from int, x []float32, width int) {
 	if cs.pieces != nil {
 		cs.pieces.writeRows(v, rows, from, x, width)
@@ -191,8 +193,8 @@ func (v view) choose(i int, x []float32) {
 	}
 }
 
-// viewDraw is like the draw method, for a column whose encoding changes with piecewise inputs or
-// bins. Values are missing at the same rate as in the real rows.
+// viewDraw draws a synthetic value for one column and writes its features to x, encoded for
+// InputsPiecewise or InputsBins. Values are missing at the same rate as in the real rows.
 func (cs *columnStats) viewDraw(t *Statistics, c *Column, rng *rand.Rand, x []float32) {
 	v, missing := t.schema.view, rng.Int64N(t.rows) >= cs.values
 	switch {

@@ -209,8 +209,8 @@ func (c *Column) validateText() error {
 	return nil
 }
 
-// hash converts a text to n-gram ids. A text without words counts as missing. If the column is
-// required, such a text is an error, which a prediction tolerates with a warning, as it does an
+// hash converts a text to n-gram ids. A text without words counts as missing, which is an error if
+// the column is required. A prediction tolerates this error and gives a warning, as it does for an
 // unknown category.
 func (c *Column) hash(text string, into []float64) error {
 	if !utf8.ValidString(text) {
@@ -224,7 +224,8 @@ func (c *Column) hash(text string, into []float64) error {
 		into[n] = float64(id)
 		n++
 	}
-	// a real text may have no words, such as "???"
+	// A text such as "???" is not empty but has no words. Return the kind of error that a
+	// prediction can tolerate.
 	if n == 0 && c.Required && strings.TrimSpace(text) != "" {
 		return &unseenError{why: "the value " + Quoted(text) + " contains no words",
 			instead: []float64{}}

@@ -62,7 +62,7 @@ func (c *Column) validateEncoder() error {
 	return nil
 }
 
-// keep stores a non-empty text in into.
+// keep packs a non-empty text into the slice. It returns an error if the text is not valid UTF-8.
 func (c *Column) keep(text string, into []float64) error {
 	if !utf8.ValidString(text) {
 		return errors.New("the text is not valid UTF-8")
@@ -86,8 +86,10 @@ func (c *Column) checkText(values []float64) error {
 	return c.checkIDs(values, c.Buckets, true)
 }
 
-// keptFeatures is like columnStats.features for a column that stores its text. If the column has an
-// encoder, a text that has not been encoded becomes NaN, which makes training and prediction fail.
+// keptFeatures writes the features of a column that stores the text itself to x, for all rows. The
+// features are the text's embedding if the column has an encoder, and otherwise its hashed n-grams.
+// If an embedding is needed but has not been computed, the features are NaN, which makes training
+// and prediction fail.
 func (cs *columnStats) keptFeatures(c *Column, rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		values, into := row[from:from+c.values()], x[k*width:][:c.width()]
@@ -110,8 +112,8 @@ func (cs *columnStats) keptFeatures(c *Column, rows []Row, from int, x []float32
 	}
 }
 
-// textFeatures is like keptFeatures, for the kind of inputs that passes the text itself to the
-// model. A row that stores only hashed n-grams gets NaN.
+// textFeatures writes the bytes of each row's text to x, packed as features, for a model that reads
+// the text itself. A row that stores only hashed n-grams gets NaN.
 func textFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		switch textvalue.FormOf(row[from:]) {
@@ -152,9 +154,9 @@ func (c *Column) convertText(from *Column, values, into []float64) bool {
 	return true
 }
 
-// readsHashesOf reports whether c can use the hashed n-grams that another column (from) has stored.
-// A table's column can hold n-grams even if it has an encoder. A job's column that has an encoder
-// cannot; such a column is recognised by its digest.
+// readsHashesOf reports whether column c can use the hashed n-grams that the other column has
+// stored. Both columns must have the same n-gram settings. A column with an encoder can hold
+// n-grams in a table, but not in a job. Only a job's column has the encoder's Digest set.
 func (c *Column) readsHashesOf(from *Column) bool {
 	return c.Digest == "" && c.tokeniser() == from.tokeniser()
 }

@@ -35,9 +35,11 @@ func (s *Schema) collectVectors(sums []int64, rows []Row) {
 	})
 }
 
-// nearestCentre converts the noisy sums of a column's embeddings and stores them in sums[1:]. The
-// count in sums[0] must already be set. A mean of unit vectors cannot be longer than 1. If the
-// noisy mean is longer, it is mostly noise, so it is shrunk by dividing it by its squared length.
+// nearestCentre converts the noisy sum of a column's embeddings to the fixed-point units of
+// Statistics, and stores it in sums[1:]. The count in sums[0] must already be set.
+//
+// A mean of unit vectors cannot be longer than 1. A longer mean is therefore mostly noise, and is
+// shrunk by dividing it by its squared length.
 func nearestCentre(sums, noised []int64) {
 	all, squares := float64(sums[0])*boundedGrid, 0.
 	for _, v := range noised {
@@ -77,7 +79,9 @@ func (cs *columnStats) centreVector(x []float32) {
 		x[i] -= mean
 		squares += float64(float64(x[i]) * float64(x[i]))
 	}
-	const shortest = vectorGain / 100. // do not amplify differences that are only rounding error
+	// If x almost equals the mean, the difference is only rounding error. Limit the scale factor so
+	// that this error is not amplified.
+	const shortest = vectorGain / 100.
 	scale := float32(vectorGain / max(math.Sqrt(squares), shortest))
 	for i := range x {
 		x[i] *= scale

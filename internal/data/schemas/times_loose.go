@@ -34,8 +34,9 @@ func ClockOnly(text string) bool {
 	return at > 0 && at <= len("下午 12") && looseClock.MatchString(strings.ToUpper(text))
 }
 
-// strictTime rewrites an upper-case date or time in one of the layouts that inForms accepts. It
-// returns "" if it does not recognise the format.
+// strictTime converts a date or time in a loose format, such as 4 MAR 2020, to one of the ISO 8601
+// layouts in localForms and zonedForms. The text must be in upper case. It returns "" if it does
+// not recognise the format.
 func strictTime(text string) string {
 	var year, month, day, clock string
 	if m := looseDate.FindStringSubmatch(text); m != nil {

@@ -55,7 +55,7 @@ func (c *Column) partOf(t time.Time) float64 {
 	return float64(t.Month() - 1)
 }
 
-// setParts parses a time with zones.wallTime and writes the columns derived from it to row.
+// setParts parses a time and writes the columns derived from it (hour, weekday, month) to the row.
 func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error {
 	var t time.Time
 	for i := range s.Columns {

@@ -26,7 +26,8 @@ type Zones struct {
 func (z Zones) wallTime(text string) time.Time {
 	var x float64
 	var t time.Time
-	var local, day bool // local: the text has no zone; day: it has no time of day
+	// local is true if the text has no time zone, and day is true if it has no time of day.
+	var local, day bool
 	if isNumber(text, &x) {
 		var unit TimeUnit
 		t, unit = TimeOf(x)
@@ -39,7 +40,9 @@ func (z Zones) wallTime(text string) time.Time {
 	case z.Hours == "", t.IsZero():
 		return t
 	case !local:
-	case z.Written == "", z.Written == z.Hours, day: // a plain date is not converted between zones
+	// No conversion is needed if the time is already written in the zone z.Hours. A date without a
+	// time of day is never converted.
+	case z.Written == "", z.Written == z.Hours, day:
 		return t
 	default:
 		t = sameClockIn(t, z.Written)

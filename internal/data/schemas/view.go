@@ -9,9 +9,10 @@ import (
 )
 
 // A job chooses how columns are encoded as model inputs. Nodes store their schema without that
-// choice, so jobs with different inputs share the same rows. A job works with a view of the schema,
-// which has the same serialised form and digest but different features and statistics. A model file
-// records the kind of inputs in its statistics.
+// choice, so jobs with different encodings can use the same rows. A job works with a view of the
+// schema: a copy that also holds the chosen encoding. The view has the same serialised form and
+// digest as the schema, but different features and statistics. A model file records the encoding as
+// part of its statistics.
 
 // Kinds of model inputs, for [Schema.WithInputs].
 const (
@@ -43,9 +44,11 @@ const (
 // view describes how a schema's columns are encoded as model inputs. At most one field is set, and
 // the zero value means standard inputs.
 type view struct {
-	ramps, bins int    // maximum number per numeric column
+	ramps, bins int    // maximum number of linear segments, or of bins, per numeric column
 	raw         string // InputsRaw or InputsRawNaN
-	texts       bool   // like standard inputs, but stored texts are passed on (textvalue.Inputs)
+	// texts is true if stored texts are passed to the model as text (textvalue.Inputs). All other
+	// columns use the standard encoding.
+	texts bool
 }
 
 // cuts reports whether the view divides numeric columns at their quantiles. Only such views need

@@ -100,7 +100,8 @@ func Round(vector []float32) Rounded {
 		q := math.RoundToEven(float64(x) / top * 127)
 		r[4+i], squares = byte(int8(q)), squares+q*q
 	}
-	// round down, so that the norm is at most 1
+	// Subtracting 1 from the bits gives the next smaller float32, which ensures that the vector's
+	// norm is at most 1.
 	scale := math.Float32bits(float32(1/math.Sqrt(squares))) - 1
 	r[0], r[1], r[2], r[3] = byte(scale), byte(scale>>8), byte(scale>>16), byte(scale>>24)
 	return r

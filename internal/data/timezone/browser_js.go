@@ -17,7 +17,9 @@ func Around(name string, t time.Time) (zone *time.Location, err error) {
 		return zone, nil
 	}
 	defer func() {
-		if recover() != nil { // the browser has thrown a RangeError
+		// The browser throws a RangeError for an unknown time zone, and syscall/js turns it into a
+		// panic.
+		if recover() != nil {
 			err = ErrUnknown
 		}
 	}()

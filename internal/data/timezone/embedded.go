@@ -7,6 +7,7 @@ import (
 	_ "time/tzdata" // for machines without zone files
 )
 
-// Around is like Load, for code that also runs in a browser. The result is guaranteed to be correct
-// only at time t.
+// Around returns the named time zone, for use with times near t. Outside a browser it is the same
+// as Load. In a browser it returns a fixed UTC offset, so callers may rely on the result only at
+// time t.
 func Around(name string, t time.Time) (*time.Location, error) { return Load(name) }

@@ -13,7 +13,8 @@ type BadRow struct {
 	Line int    // line on which the row starts; 0 if unknown
 	Part string // file name within a directory of Parquet files; otherwise empty
 
-	faults *[]Fault // a pointer, so that a BadRow is comparable
+	// faults is a pointer rather than a slice, so that BadRow values can be compared with ==.
+	faults *[]Fault
 }
 
 // BadRows receives bad rows.
@@ -54,8 +55,8 @@ func (b *BadRow) Unwrap() error { return b.Err }
 // BadRowLimit skips the bad rows of a file, up to a maximum.
 type BadRowLimit struct {
 	Max int
-	// Handler, if not nil, receives every bad row. In that case Add does not stop at Max rows; only
-	// Check enforces the limit.
+	// Handler, if not nil, receives every bad row. Add then lets reading continue after Max bad
+	// rows, and the limit is enforced only by Check at the end of the file.
 	Handler BadRows
 
 	first error // error of the first row passed to Handler

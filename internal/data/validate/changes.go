@@ -6,15 +6,16 @@ import (
 )
 
 // Changes collects the values that a file adds or replaces in one column of a table with a key.
-// Only these values are validated. In a full export, unchanged rows far outnumber the new ones, so
-// errors in the new rows would not show in the statistics of the whole file.
+// These values are validated separately from the unchanged ones. A file that repeats the whole
+// table has far more unchanged rows than new ones, so errors in the new rows would not show in the
+// statistics of the whole file.
 type Changes struct {
 	added         histogram
 	before, after histogram // old and new values of changed rows
 }
 
-// maxChanged limits the number of changed values that are tracked. With more changes than this, an
-// error is visible in the statistics of the whole file.
+// maxChanged limits the number of changed values that are tracked. If a file changes more values
+// than this, any error in them is already visible in the statistics of the whole file.
 const maxChanged = 10_000
 
 // Add records the column's value in a new row.
@@ -28,8 +29,10 @@ func (n *Changes) Replace(line int, before, after float64) {
 	}
 }
 
-// CheckChanges returns the warning about a column's new and changed values, or nil. The result
-// replaces any warning about the column that CheckColumn deferred to r.Held.
+// CheckChanges returns a warning if a column's new or changed values differ greatly in scale from
+// its earlier values. Otherwise it returns nil. For a table with a key, CheckColumn does not report
+// such a warning for the whole file but saves it in r.Held. The result of CheckChanges replaces
+// that saved warning.
 func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	past, held := r.Past[name], func(w Warning) bool { return w.Column == name }
 	if past == nil || n.after.n >= maxChanged && slices.ContainsFunc(r.Held, held) {
@@ -37,7 +40,9 @@ func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	}
 	r.Held = slices.DeleteFunc(r.Held, held)
 	w, rows := past.checkJump(&n.added, nil), "in the new rows, "
-	// Changed rows are a biased sample: the largest accounts change most often.
+	// The changed rows may not be typical of the table, because the largest accounts change most
+	// often. So check their new values only if these also differ in scale from the same rows' old
+	// values.
 	moved := n.before.n == 0 || math.Abs(n.after.all().mean-n.before.all().mean) >= jumpSteps ||
 		n.after.compare(&n.before, &histogram{}) != nil
 	if moved && (w == nil || w.Level == Possible) {

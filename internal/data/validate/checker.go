@@ -67,7 +67,8 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 // Absent records that column k is absent from the current row, as opposed to being empty.
 func (ch *Checker) Absent(k int) { ch.absentIn[k] = ch.row }
 
-// Check returns the reader's own warnings (found), followed by the warnings about all columns.
+// Check validates all columns after the last row. It returns the given warnings, which the file
+// reader found itself, followed by the warnings about the columns.
 func (ch *Checker) Check(found []Warning) []Warning {
 	checkPixels := ch.majorityOfPixelsFail()
 	for k := range ch.columns {
@@ -107,8 +108,8 @@ func Identifies(c *schemas.Column) bool {
 		c.Kind == schemas.Category && (c.Key || c.Owner)
 }
 
-// AppendDistinct appends the warnings in more to all, skipping those whose kind and column are
-// already present.
+// AppendDistinct appends the warnings of the second slice to the first. It skips a warning if one
+// with the same kind and column is already present.
 func AppendDistinct(all, more []Warning) []Warning {
 	for _, w := range more {
 		if !slices.ContainsFunc(all,

@@ -11,8 +11,8 @@ type Column struct {
 	units      units
 	ids        ids
 
-	missing   int  // count of missing numbers
-	firstLine int  // first line whose number is 0 or missing
+	missing   int  // number of rows in which the value is missing
+	firstLine int  // first line on which the column's value is 0 or missing
 	absent    bool // the column was absent from at least one row
 }
 
@@ -61,7 +61,9 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	emptied := past.checkEmptied(c, r.Open)
 	note.Void = emptied != nil && asIs
 	switch warning = cmp.Or(warning, emptied, past.checkExtreme(&c.magnitudes)); {
-	case warning != nil: // this warning also explains any jump in scale, so report only it
+	// Report only this warning. It also explains any sudden change in the scale of the numbers, so
+	// a second warning is not needed.
+	case warning != nil:
 	case jump == nil:
 		warning = past.checkTooSmall(&c.magnitudes)
 	case r.Keyed:

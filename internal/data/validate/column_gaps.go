@@ -13,24 +13,26 @@ type fillRate struct{ rows, filled int }
 func (f fillRate) isEmpty() bool { return f.rows >= 5 && f.filled == 0 }
 
 // checkEmptied returns a warning if a column that used to have numbers is now all 0 or missing.
-// Otherwise it returns nil. The open argument is the number of rows that have no label yet. They
-// are not counted, because they may legitimately lack other values too.
+// Otherwise it returns nil. The last argument is the number of rows that have no label yet. Such
+// rows are not counted, because they may legitimately lack other values too.
 func (p *History) checkEmptied(c *Column, open int) *Warning {
 	if c.magnitudes.n > 0 || c.magnitudes.zeros+c.missing-open < minHistory || p.wasEmpty ||
 		p.currentFill.isEmpty() {
 		return nil
 	}
-	// Warn only if the column was usually filled and had many different values. A column that was
-	// often empty, such as a discount, can legitimately become all empty. A daily value, such as
-	// rainfall, repeats in many rows, so those rows are weak evidence.
+	// Warn only if the column was usually filled in earlier imports and its values varied. A column
+	// that was often empty, such as a discount, can legitimately become all empty. A value that
+	// repeats in consecutive rows, such as a day's rainfall, counts only once, because those rows
+	// are not independent evidence.
 	if 2*p.fill.filled < p.fill.rows || p.since.all().runs+p.before.all().runs < minHistory {
 		return nil
 	}
 	w := &Warning{Kind: Emptied, Level: Possible, Line: c.firstLine, Hint: "check how the file was " +
 		"exported",
 		Message: "all values are 0 or empty, which was not the case in any earlier import"}
-	// Correct data may contain many zeros too. The warning is therefore cleared once corrections
-	// have filled half as many of these rows as would usually be filled.
+	// Decide how many rows must be corrected before the warning is cleared. Correct data may
+	// contain zeros too, so not every row needs a value. Require half the number that would be
+	// filled at the column's usual rate.
 	rows := (c.magnitudes.zeros + c.missing - open) * p.fill.filled / (2 * p.fill.rows)
 	w.Pending = Pending{Rows: rows, Small: true}
 	if 10*p.fill.filled >= 9*p.fill.rows {
@@ -39,13 +41,14 @@ func (p *History) checkEmptied(c *Column, open int) *Warning {
 	return w
 }
 
-// millionSteps is the number of histogram steps in a factor of one million. No real distribution
-// has such a long tail, but a barcode in a column of amounts can be a million times too large.
+// millionSteps is the number of bins of the logarithmic histogram that span a factor of one
+// million. A number that exceeds all earlier ones by this factor is assumed to be an error, such as
+// a barcode in a column of amounts. No real distribution has such a long tail.
 const millionSteps = 40
 
 // checkExtreme returns a warning if a number is over a million times larger than earlier numbers
-// and would widen the column's range. Otherwise it returns nil. This matters because a range never
-// shrinks.
+// and would widen the column's range. Otherwise it returns nil. One such number deserves a warning,
+// because a column's range never shrinks again.
 func (p *History) checkExtreme(file *histogram) *Warning {
 	if p.Bound == 0 || file.n == 0 {
 		return nil
@@ -71,8 +74,8 @@ func (p *History) checkExtreme(file *histogram) *Warning {
 }
 
 // checkTooSmall returns a warning if the first numbers imported into a table are far smaller than
-// the schema's range, and otherwise nil. Ranges are rounded up and nodes' data differ, so this
-// warning never rejects a file.
+// the schema's range, and otherwise nil. This warning never rejects a file. Small numbers can be
+// correct, because ranges are rounded up and other nodes may have larger values.
 func (p *History) checkTooSmall(file *histogram) *Warning {
 	if p.Bound == 0 || p.fill.rows > 0 || file.n < minHistory ||
 		file.top() > stepOf(p.Bound/100) {

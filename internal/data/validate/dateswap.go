@@ -7,19 +7,23 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// DateSwap detects a file in which day and month are probably swapped. In such a file, the dates
-// are valid in either order. Read in the order that the table has saved, they are far from the
-// table's newest rows. Read in the opposite order, they follow on from those rows.
+// DateSwap detects a file in which day and month are probably swapped. In such a file, every date
+// is valid in either order. With the order saved from earlier imports, the dates are weeks away
+// from the table's newest rows. With the opposite order, they are only days away.
 type DateSwap struct {
 	Newest time.Time // time of the table's newest row; may be zero
 	Daily  bool      // the table is known to have more than one date per month
 
-	last     string // prefix of the previous date, to skip repeats
-	far      bool   // some date is weeks from Newest, but only days away if swapped
-	ruledOut bool   // some date does not fit that pattern
+	// last is the start of the previous date's text. It is used to skip repeated dates.
+	last string
+	// far is true if some date is weeks from Newest, but only days from it with day and month
+	// swapped.
+	far      bool
+	ruledOut bool // ruledOut is true if some date shows that day and month are not swapped.
 }
 
-// Add records a date that was parsed with typical, the table's saved order of day and month.
+// Add records one date of the file. The second argument is the order of day and month that was
+// saved from earlier imports and was used to parse the date.
 func (s *DateSwap) Add(text, typical string) {
 	const day, weeks, days = 24 * time.Hour, 20, 7
 	start, newest := text[:min(len(text), len(time.DateOnly))], s.Newest

@@ -8,10 +8,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// FindHeader returns the index of the header among a table's first lines. Each line has a score:
-// the number of its cells that could be column names. Title lines above the header score less than
-// data rows. But a data row with notes beside it may score more than the header. The
-// highest-scoring line is therefore chosen only if its cells differ in type from the rows below it.
+// FindHeader returns the index of the header among a table's first lines. scores[i] is the number
+// of cells in line i that could be column names.
+//
+// The line with the highest score is usually the header, because title lines above the header have
+// few cells. However, a data row with remarks typed beside it can score higher. So the
+// highest-scoring line is chosen only if its cells do not look like the data below it.
 func FindHeader(lines [][]string, scores []int) int {
 	const maxAbove = 20
 	near := scores[:min(len(scores), maxAbove+1)]
@@ -29,7 +31,9 @@ func FindHeader(lines [][]string, scores []int) int {
 	if l := compareLine(lines[at], lines[at+1:]); l.words > 0 || !l.isData() {
 		return at
 	}
-	for i := range at { // notes misled the scores: look higher up for a line that names most columns
+	// The chosen line looks like data, so remarks beside the table have probably raised its score.
+	// Look for an earlier line that names most of the columns.
+	for i := range at {
 		if n := near[i]; 2*n > near[at] && !slices.Contains(lines[i][:min(n, len(lines[i]))], "") &&
 			compareLine(lines[i], lines[i+1:]).words > 0 {
 			return i
@@ -38,9 +42,9 @@ func FindHeader(lines [][]string, scores []int) int {
 	return at
 }
 
-// endsInRow reports whether lines[at] is the last non-empty line and is a data row. There are no
-// rows below it to compare with, so it counts as data if it contains a number or repeats a word
-// from the lines above.
+// endsInRow reports whether lines[at] is the last non-empty line and is a data row rather than a
+// header. The last line cannot be compared with rows below it. Instead, it counts as data if it
+// contains a number or repeats a word from the lines above.
 func endsInRow(lines [][]string, scores []int, at int) bool {
 	filled := func(score int) bool { return score > 0 }
 	if !slices.ContainsFunc(scores[:at], filled) || slices.ContainsFunc(scores[at+1:], filled) {
@@ -51,8 +55,8 @@ func endsInRow(lines [][]string, scores []int, at int) bool {
 }
 
 // CheckHeader returns a warning if a header looks wrong, and otherwise nil. It is for files that
-// have no schema to check the header against. The rows argument holds the first rows below the
-// header. The above argument is true if the file has lines above the header.
+// have no schema to check the header against. The rows are the first rows below the header. The
+// last argument is true if the file has other lines before the header.
 func CheckHeader(line int, header []string, rows [][]string, above bool) *Warning {
 	l := compareLine(header, rows)
 	w := &Warning{Kind: BadHeader, Level: Certain, Line: line}
@@ -88,10 +92,16 @@ func HasSecondHeaderRow(header []string, rows [][]string) bool {
 
 // lineStats describes how the cells of a line compare with the rows below it.
 type lineStats struct {
-	words    int      // count of the line's words that stand above a column of numbers or dates
-	numbers  []string // the line's numbers or dates that stand above such a column
-	repeated int      // count of the line's words that occur again in their column
-	others   int      // count of its words that do not recur, although the column's values usually do
+	// words counts the line's cells that hold a word although the column below holds numbers or
+	// dates.
+	words int
+	// numbers lists the line's cells that hold a number or date, as the column below them does.
+	numbers []string
+	// repeated counts the line's words that occur again further down in the same column.
+	repeated int
+	// The field others counts the line's words that do not occur again in their column, although
+	// that column's values usually repeat.
+	others int
 }
 
 func compareLine(line []string, rows [][]string) (l lineStats) {
@@ -103,7 +113,9 @@ func compareLine(line []string, rows [][]string) (l lineStats) {
 		numbers, words, seen := 0, 0, map[string]bool{}
 		for _, row := range rows {
 			if k >= len(row) || slices.Equal(row, line) && len(line) > 1 && !isNumber(cell) {
-				continue // concatenated files repeat their header
+				// Skip missing cells and copies of the line itself, because concatenated files
+				// repeat their header.
+				continue
 			}
 			text := strings.TrimSpace(row[k])
 			if isNumber(text) {
@@ -126,8 +138,8 @@ func compareLine(line []string, rows [][]string) (l lineStats) {
 	return l
 }
 
-// isData reports whether the line looks like a data row. Numbers can be column names if they
-// increase in equal steps, like years or array indexes.
+// isData reports whether the line looks like a data row rather than a header. A line of numbers can
+// still be a header if the numbers increase in equal steps, like years or array indexes.
 func (l lineStats) isData() bool {
 	if len(l.numbers) == 0 {
 		return l.repeated > 0 && l.others == 0
@@ -138,7 +150,9 @@ func (l lineStats) isData() bool {
 	var last, step float64
 	for i, text := range l.numbers {
 		x, decimals, ok := parseLenient(text, false)
-		if !ok { // dates, such as months, may be column names if another cell looks like a name
+		// The cell is a date rather than a number. Dates such as months can be column names, so
+		// treat the line as a header if another cell looks like a name.
+		if !ok {
 			return l.others == 0
 		}
 		if i == 1 {

@@ -34,11 +34,14 @@ func RenamedColumnsError(s *schemas.Schema, absent []int, unknown, header []stri
 		AliasHint(s, absent, unknown, header))
 }
 
-// AliasHint pairs each absent schema column with the most similar unknown column of the file. It
-// returns a hint that suggests adding the unknown names as aliases. If names are equally similar,
-// it prefers required columns, and then columns that have the same neighbours in the file's header
-// as in the schema. The header argument may be nil. The pairing is a guess, so the hint also names
-// the remaining absent columns.
+// AliasHint returns a hint for a file whose columns seem to have been renamed. It pairs each schema
+// column that the file lacks with the file's most similar unknown column, and suggests adding that
+// name as an alias. The pairing is a guess, so the hint also names the missing columns that were
+// not paired.
+//
+// If several names are equally similar, required columns are preferred. Remaining ties go to
+// columns that have the same neighbours in the file's header as in the schema. The header may be
+// nil.
 func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string {
 	const limit = 5
 	absent, unknown = slices.Clone(absent), slices.Clone(unknown)

@@ -10,17 +10,17 @@ import (
 // called its step, so a factor of 100 is about 13 steps.
 type histogram struct {
 	bins  []bin
-	first int // the step of bins[0]
+	first int // first is the position (step) of bins[0] on the logarithmic scale.
 	n     int
 	zeros int
-	sum   int // sum of the steps of all numbers
+	sum   int // sum adds up the logarithmic bin positions (steps) of all counted numbers.
 
 	last         float64
 	rises, falls int // how often a number was above or below the previous one
 	up, down     cusum
 }
 
-// bin summarises the numbers that fall in one histogram step.
+// bin summarises the numbers that fall in one interval of the logarithmic histogram.
 type bin struct {
 	n, whole int
 	// runs counts the numbers that differ from the previous number in the file. Consecutive lines
@@ -30,13 +30,14 @@ type bin struct {
 	values [minDistinct]float64 // the first distinct values, padded with 0
 }
 
-// minDistinct is the number of distinct values needed to treat outliers as more than one event.
-// Rows are not independent: an expensive product or a day's rainfall repeats one value in many
-// rows.
+// minDistinct is the number of distinct values that outliers must have before they count as more
+// than one event. Counting rows would not work, because one expensive product or one day's rainfall
+// repeats the same value in many rows.
 const minDistinct = 3
 
-// stepOf returns the histogram step of a positive number, computed from its exponent and first
-// mantissa bit. Magnitudes beyond 2^±64 share the outermost steps.
+// stepOf returns the position (step) of a positive number on the histogram's logarithmic scale,
+// which is about 2·log2(x). It is computed from the exponent and the first mantissa bit. Numbers
+// above 2^64 or below 2^-64 get the outermost positions.
 func stepOf(x float64) int {
 	return max(-128, min(128, int(math.Float64bits(x)>>51)-2*1023))
 }
@@ -71,7 +72,7 @@ func oneIf(b bool) int {
 	return 0
 }
 
-// grow extends the bins to include step.
+// grow adds empty bins so that the histogram covers the given position on its logarithmic scale.
 func (s *histogram) grow(step int) {
 	if len(s.bins) == 0 {
 		s.first = step
@@ -98,15 +99,21 @@ func (b *bin) addDistinct(line int, x float64) {
 // the end of the file. It implements Page's CUSUM test (Continuous inspection schemes, 1954). The
 // reference level is the mean of the numbers before that line.
 type cusum struct {
-	excess float64 // the cumulative sum; 0 while there is no shift
-	peak   float64 // largest excess of the current shift
-	ended  float64 // largest excess of any shift that has ended
-	mean   float64 // mean step before the shift
-	line   int     // line on which the shift started
-	n, sum int     // count and sum of the steps before the shift
+	excess float64 // excess is the CUSUM statistic. It is 0 while no shift in scale is in progress.
+	peak   float64 // peak is the largest CUSUM statistic reached during the current shift in scale.
+	// The field ended is the largest CUSUM statistic reached by any earlier shift that did not
+	// last.
+	ended float64
+	// mean is the mean logarithmic bin position (step) of the numbers before the shift in scale.
+	mean float64
+	line int // line on which the shift in scale started
+	// n counts the numbers before the shift in scale, and sum adds up their logarithmic bin
+	// positions.
+	n, sum int
 }
 
-// halfJumpSteps is half the number of histogram steps in a factor of 100.
+// halfJumpSteps is half the number of logarithmic histogram bins that span a factor of 100. A
+// number counts towards a shift in scale only if it is further than this from the mean.
 const halfJumpSteps = 6.5
 
 func (h *cusum) observe(s *histogram, line, step, sign int) {
@@ -125,16 +132,19 @@ func (h *cusum) observe(s *histogram, line, step, sign int) {
 
 // summary describes the numbers in a range of adjacent bins.
 type summary struct {
-	n, whole     int
-	runs         int
-	values       []float64 // distinct values, at most minDistinct per bin
-	line         int       // first line with such a number
-	median       int       // median step
-	mean, square float64   // mean step, and sum of squared deviations from it
+	n, whole int
+	runs     int
+	values   []float64 // distinct values, at most minDistinct per bin
+	line     int       // first line of the file with a number in these bins
+	median   int       // median of the numbers' logarithmic bin positions (steps)
+	// mean is the mean of the numbers' logarithmic bin positions, and square is the sum of their
+	// squared deviations from that mean.
+	mean, square float64
 }
 
-// tail summarises one end of the histogram. If sign is 1, it covers the steps that are at least the
-// from argument. If sign is -1, it covers the steps that are at most that value.
+// tail summarises one end of the histogram. If sign is 1, it covers the bins with step >= from,
+// where a step is a bin's position on the logarithmic scale. If sign is -1, it covers the bins with
+// step <= from.
 func (s *histogram) tail(from, sign int) (g summary) {
 	var sum, squares float64
 	for i, b := range s.bins {
@@ -168,12 +178,12 @@ func (s *histogram) tail(from, sign int) (g summary) {
 
 func (s *histogram) all() summary { return s.tail(s.first, 1) }
 
-// share returns the count of g as a fraction of all numbers, including zeros. Zeros are included so
-// that the share of large numbers does not rise merely because small numbers have become 0, which
-// no change of unit would cause.
+// share returns the fraction of the column's numbers that g covers. The total includes zeros.
+// Otherwise the fraction of large numbers would rise when small numbers become 0, and this would be
+// mistaken for a change of unit.
 func (s *histogram) share(g summary) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
 
-// top returns the largest step.
+// top returns the position (step) of the highest bin on the logarithmic scale.
 func (s *histogram) top() int { return s.first + len(s.bins) - 1 }
 
 // isMonotonic reports whether the numbers almost always rise or almost always fall, as in a counter

@@ -10,20 +10,25 @@ import (
 // sideNotes tracks cells to the right of a table that have no column name, such as remarks typed
 // next to the table. These cells are ignored and reported in a warning.
 type sideNotes struct {
-	// index of the first field that may hold a note; 0 if notes are not allowed
+	// from is the index of the first field to the right of the table, where notes may appear. It is
+	// 0 if notes are not allowed.
 	from int
-	// last holds the kinds of cell (see shapeOfCell) that occur in the table's last column, in rows
-	// without notes.
+	// last records what the cells in the table's last column normally look like. It holds the
+	// results of shapeOfCell for the rows that have no notes.
 	last map[string]bool
-	// index of the first field that cannot hold row numbers; 0 if any field can
+	// A column without a name is normally accepted if it holds row numbers. Fields at index
+	// uncounted or later are never accepted as row numbers. 0 means that there is no such limit.
 	uncounted   int
 	cells       int
 	line, field int // position of the first note
 }
 
-// expectNotes determines the field at which side notes may start: after the last column that has a
-// name or is filled in most rows. A mostly filled column directly next to the table is data, not
-// notes. In that case, a name is missing somewhere in the header, not necessarily at its end.
+// expectNotes finds the right edge of the table, beyond which cells are treated as remarks and
+// ignored. The table ends at the last column that has a name or is filled in most rows.
+//
+// A mostly filled column directly next to the table is treated as data even if it has no name. Such
+// a column means that a name is missing from the header, and the missing name is not necessarily
+// the last one.
 func (t *Table) expectNotes(rows [][]string) {
 	from := len(t.Header)
 	for from > 0 && t.Header[from-1] == "" {
@@ -42,7 +47,9 @@ func (t *Table) expectNotes(rows [][]string) {
 		}
 	}
 	t.notes = sideNotes{from: from, last: map[string]bool{}, uncounted: from}
-	if len(rows) < 3 { // with so few rows, shifted values could pass for row numbers
+	// With so few rows, values that were shifted into an unnamed column could be mistaken for row
+	// numbers. Accept no row numbers to the right of the named columns.
+	if len(rows) < 3 {
 		t.notes.uncounted = named
 	}
 	for _, row := range rows {
@@ -81,7 +88,8 @@ func (t *Table) mayHaveMoved(fields []string) bool {
 		(beside == "" || n.last[beside] || last != "" && !n.last[last])
 }
 
-// dropNotes clears the side notes in a row, unless they may be shifted values.
+// dropNotes clears the cells of a row that lie to the right of the table. It keeps them if they may
+// be real values that an unquoted separator has shifted to the right.
 func (t *Table) dropNotes(fields []string) {
 	n := &t.notes
 	if n.from == 0 || n.from >= len(fields) || t.typed == nil && t.mayHaveMoved(fields) {

@@ -24,8 +24,10 @@ type quoteState int
 const (
 	unquoted quoteState = iota
 	quoted
-	closed    // right after a quote in a quoted field
-	malformed // text followed a closing quote; encoding/csv resumes at the next line
+	closed // the previous byte was a quotation mark inside a quoted field
+	// The malformed state means that text followed a closing quotation mark. encoding/csv rejects
+	// such a line and resumes at the next one.
+	malformed
 )
 
 // hiddenQuote is the placeholder for a hidden quotation mark. This byte never occurs in UTF-8.

@@ -37,9 +37,9 @@ func (t *Table) findIndexes(s *schemas.Schema) {
 	}
 }
 
-// hasRowNames reports whether text has a leading column of row numbers with no field in the header,
-// as written by R's write.table. The numbers must be quoted or count up from 1, because an unquoted
-// decimal comma also produces one extra field.
+// hasRowNames reports whether every data line starts with a row number for which the header has no
+// field. R's write.table writes such files. An unquoted decimal comma also gives a line one extra
+// field, so the numbers are accepted only if they are quoted or count up from 1.
 func hasRowNames(text []byte, comma rune) bool {
 	const looked = 5 * maxAbove
 	width, rows, counted, filled := 0, -1, true, false

@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// ReadText calls each for every line of a file in which each line consists of a label, a tab and a
-// text.
+// ReadText reads a file of labelled texts and passes every row to the callback. A line of the file
+// consists of a label, a tab and a text.
 func (p Parser) ReadText(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {

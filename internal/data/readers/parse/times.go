@@ -21,18 +21,22 @@ type timeParser struct {
 	order  string           // order of day and month; empty while unknown
 	given  bool             // true if the user set the order explicitly
 
-	earlierOrder string // the order saved from earlier imports, used until a date reveals the order
-	guessed      bool   // true if an ambiguous date was parsed using earlierOrder
+	// earlierOrder is the order of day and month that was saved from earlier imports. It is used
+	// until an unambiguous date reveals this file's order.
+	earlierOrder string
+	guessed      bool // true if an ambiguous date was parsed using earlierOrder
 	conflict     error
 	swaps        validate.DateSwap
 
 	zones schemas.Zones
 	parts bool // true if the schema derives features such as the hour from the time
-	// noted is true if the file's metadata declares the time zone in which hours are derived
-	// (zones.Hours). UTC offsets in the file's times then cause no warning.
+	// noted is true if the file's metadata names the same time zone as zones.Hours, the zone in
+	// which features such as the hour are computed. UTC offsets in the file's times then cause no
+	// warning.
 	noted bool
-	// earlierZone is the time zone saved from earlier imports. It is set only if it applies to this
-	// file and differs from the zone in which hours are derived (zones.Hours).
+	// earlierZone is the --zone option that was saved from an earlier import. It is set only if
+	// this file is read with that saved zone, and the table's zone (zones.Hours) is a different
+	// one.
 	earlierZone string
 	checked     int    // number of calls to checkZone
 	zoneWarning string // the warning produced by checkZone, if any
@@ -105,7 +109,8 @@ func (f *timeParser) inZone(text string) string {
 // observe records a row's time, to detect future times and mixed units.
 func (f *timeParser) observe(x float64) {
 	t, unit := schemas.TimeOf(x)
-	// a missing value, or a counter rather than a timestamp
+	// Ignore implausible years. The value is then missing, or it is a counter rather than a
+	// timestamp.
 	if year := t.Year(); year < 1980 || year >= 2100 {
 		return
 	}

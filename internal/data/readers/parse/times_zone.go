@@ -9,11 +9,12 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// FileZone returns the time zone that a file implies for its time column. This is the Zone option
-// if the user set it, or else the zone in the file's metadata (the noted argument). It returns ""
-// if there is neither.
+// FileZone returns the time zone of a file's time column. It returns the Zone option if the user
+// set it. Otherwise it returns the argument, which is the zone in the file's metadata. It returns
+// "" if neither gives a zone.
 func (p Parser) FileZone(noted string) string {
-	if timezone.IsUTC(noted) { // many programs record UTC regardless of the local time zone
+	// Ignore UTC in the metadata, because many programs write it whatever the local time zone is.
+	if timezone.IsUTC(noted) {
 		noted = ""
 	}
 	if p.Zone != "" && !p.zoneFromDialect {
@@ -30,8 +31,9 @@ func KnownZone(name string) string {
 	return name
 }
 
-// chooseZones selects the time zones for parsing times and for deriving hours and days from them.
-// The noted argument is the zone in the metadata of the file's time column, or "".
+// chooseZones selects two time zones: one for parsing the file's times, and one for computing
+// features such as the hour and weekday. The last argument is the zone in the metadata of the
+// file's time column, or "" if there is none.
 func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string) {
 	f.zones = schemas.Zones{Hours: s.Zone(), Written: KnownZone(config.Zone)}
 	own := config.FileZone(noted)
@@ -44,15 +46,17 @@ func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string)
 	if config.zoneFromDialect && f.zones.Hours != "" && config.Zone != f.zones.Hours {
 		f.earlierZone = config.Zone
 	}
-	f.zone, _ = LoadZone(config.Zone) // Config.Check reports any error
-	if config.Zone == s.Zone() {      // the column already parses times in this zone
+	f.zone, _ = LoadZone(config.Zone) // an invalid zone is reported by Config.Check
+	// The time column already uses the schema's zone for times that have none, so no separate zone
+	// is needed.
+	if config.Zone == s.Zone() {
 		f.zone = nil
 	}
 	f.parts = schemas.HasParts(s)
 }
 
-// IsMidnight reports whether t is midnight in UTC. Such a time may be just a date, so its hour does
-// not indicate a wrong time zone.
+// IsMidnight reports whether t is midnight in UTC. Such a time may be a date without a time of day,
+// so callers must not use it as evidence of a wrong time zone.
 func IsMidnight(t time.Time) bool { return t.Unix()%(24*60*60) == 0 }
 
 // zoneSample is the sampling interval of checkZone, which checks one time out of every zoneSample.
@@ -101,7 +105,8 @@ func Instant(text string) (t time.Time, ok bool) {
 	var x float64
 	if schemas.ParseNumber(text, &x) == nil {
 		t, unit := schemas.TimeOf(x)
-		return t, unit.SinceEpoch() && t.Year() >= 1980 // smaller numbers are counters, not timestamps
+		// A number that would be a time before 1980 is assumed to be a counter, not a timestamp.
+		return t, unit.SinceEpoch() && t.Year() >= 1980
 	}
 	t, err := schemas.ReadTime(text, time.UTC)
 	return t, err == nil && !schemas.Zoneless(text)

@@ -15,26 +15,34 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// typedRows reads the typed cells of a Parquet file or a workbook as text fields.
+// typedRows reads the rows of a Parquet file or an Excel workbook. Cells in these formats have
+// types, such as number or date, and typedRows converts them to text fields like those of a CSV
+// file.
 type typedRows struct {
 	name string
 	*TypedFile
 	allowance grid.Allowance
-	// true if text cells use a decimal comma, so typed numbers are formatted with one too
-	comma   bool
-	commaIn []int // fields whose typed numbers get a decimal comma even if the flag above is false
+	// comma is true if the numbers in the file's text cells use a decimal comma. Numeric cells are
+	// then converted to text with a decimal comma too, so that both kinds are parsed alike.
+	comma bool
+	// commaIn lists the fields whose numeric cells are converted to text with a decimal comma even
+	// if r.comma is false.
+	commaIn []int
 	ahead   []typedRow
 	whole   bool // true if readAhead reached the end of the file
 	last    typedRow
 	spool   *grid.Spool // holds a copy of a stream; nil if the file allows random access
-	flags   []cellFlags // per field, evidence of rounded numbers and uncalculated formulas
+	// flags records, for each field, any signs of rounded numbers or of formulas that were never
+	// calculated.
+	flags []cellFlags
 }
 
 type typedRow struct {
-	line    int
-	fields  []string
-	number  []bool        // per cell, true for a typed number and false for text
-	flagged []flaggedCell // the row's long numbers and formulas
+	line   int
+	fields []string
+	number []bool // per cell, true for a typed number and false for text
+	// flagged lists the row's cells that hold a formula or a number with very many digits.
+	flagged []flaggedCell
 }
 
 // IsTyped reports whether r is a Parquet file or workbook that allows random access.
@@ -51,7 +59,7 @@ func (p Parser) typedFile(r io.Reader) *io.SectionReader {
 	if !ok {
 		return nil
 	}
-	start, err := file.Seek(0, io.SeekCurrent) // fails for a pipe
+	start, err := file.Seek(0, io.SeekCurrent) // Seek fails if the file is a pipe
 	if err != nil {
 		return nil
 	}
@@ -66,8 +74,9 @@ func (p Parser) typedFile(r io.Reader) *io.SectionReader {
 	return io.NewSectionReader(file, start, end-start)
 }
 
-// spoolTyped is like openTyped for a stream. It copies the stream to a Spool first, because Parquet
-// and xlsx both store their index at the end of the file.
+// spoolTyped opens a Parquet file or a workbook that arrives as a stream. Both formats store their
+// index at the end of the file, so it first copies the stream to a Spool, which allows random
+// access.
 func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, error) {
 	spool := grid.NewSpool(p.room(), min(4<<20, p.room().Bytes()/8))
 	size, err := io.Copy(spool, in)
@@ -90,8 +99,8 @@ func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, 
 
 func (p Parser) room() grid.Room { return *cmp.Or(p.Room, &grid.Room{}) }
 
-// openTyped implements OpenTable for a Parquet file or a workbook. The packed argument is the
-// file's size before any gzip decompression.
+// openTyped opens a Parquet file or a workbook as a Table and reads its header. The packed argument
+// is the file's size before any gzip decompression.
 func (p Parser) openTyped(
 	in *io.SectionReader, packed int64, name string, s *schemas.Schema,
 ) (*Table, error) {
@@ -121,7 +130,7 @@ func (p Parser) decodeOptions(s *schemas.Schema) DecodeOptions {
 	if s != nil {
 		name = cmp.Or(name, s.Zone())
 	}
-	zone, _ := LoadZone(name) // Config.Check reports any error
+	zone, _ := LoadZone(name) // an invalid zone is reported by Config.Check
 	return DecodeOptions{Sheet: p.Sheet, Zone: zone, ColumnKey: sameColumn(s),
 		ArrowZones: s == nil || p.SetsZone || p.earlier().ArrowZones}
 }
@@ -150,7 +159,8 @@ func (p Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 			column.Skip = column.Unreadable != ""
 		case slices.Contains(s.Ignore, name):
 			column.Skip = !strings.EqualFold(name, schemas.Composed(p.extraColumn))
-		case k < 0 && s.Grow: // an extra column, which Grow allows
+		// The column is not in the schema, which is allowed because the schema sets Grow.
+		case k < 0 && s.Grow:
 		case column.Unreadable != "":
 			return t.typed.wrapError(fmt.Errorf("column %s contains %s; list it under ignore in the "+
 				"schema, or export the file without it", schemas.Quoted(name), column.Unreadable))

@@ -7,18 +7,21 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// flaggedCell is a long number or a formula in a row.
+// flaggedCell is a cell whose value may be unreliable. It holds either a formula, which may never
+// have been calculated, or a number with so many digits that it may have been rounded.
 type flaggedCell struct {
 	field int
 	grid.Cell
 }
 
-// cellFlags aggregates the evidence from a column's long numbers and formulas. A single cell is
-// inconclusive, because an id may really end in 0 and a formula may really evaluate to 0.
+// cellFlags collects signs that a column's long numbers were rounded or that its formulas were
+// never calculated. The signs are collected over the whole column because a single cell proves
+// nothing: an id may really end in 0, and a formula may really evaluate to 0.
 type cellFlags struct {
-	shows grid.Precision // minimum precision of the program that wrote the file
-	// lostAt holds, for each precision, the first line with a number that has lost digits if the
-	// file was written with that precision.
+	// shows is the minimum precision that a program must have had to write the column's numbers.
+	shows grid.Precision
+	// lostAt is indexed by the precision that the program which wrote the file may have had. Each
+	// element is the first line whose number would have lost digits at that precision.
 	lostAt     [grid.All + 1]firstLine
 	calculated bool      // true if any formula has a calculated result
 	empty      firstLine // first line with a formula that has no saved result
@@ -34,7 +37,8 @@ func (f *firstLine) observe(line int) {
 	}
 }
 
-// noteFlags adds the long numbers and formulas of a data row to the per-column flags.
+// noteFlags records a data row's formulas and very long numbers in r.flags, so that each column can
+// be checked for unreliable values after the last row.
 func (r *typedRows) noteFlags(row *typedRow) {
 	for _, cell := range row.flagged {
 		r.flags = append(r.flags, make([]cellFlags, max(0, cell.field+1-len(r.flags)))...)
@@ -54,8 +58,8 @@ func (r *typedRows) noteFlags(row *typedRow) {
 	}
 }
 
-// discardRow removes the most recently read row from the per-column flags, because the row is being
-// skipped.
+// discardRow is called when the most recently read row is skipped. It removes that row's formulas
+// and rounded numbers from the recorded evidence, so that no warning points to the skipped row.
 func (t *Table) discardRow() {
 	if t.typed == nil {
 		return

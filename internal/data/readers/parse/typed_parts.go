@@ -90,9 +90,10 @@ func (f *tableReader) missingAt(line int) ([]int, error) {
 	return f.part.lacks, nil
 }
 
-// partColumns compares one Parquet file, which has the given fields, with the whole directory. It
-// returns the schema columns that only other files have, and the file's columns that are not in the
-// schema.
+// partColumns compares the columns of one Parquet file with those of its whole directory. The
+// argument lists the fields that the file has. The first result lists the schema columns that this
+// file lacks although other files have them. The second lists the file's columns that are not in
+// the schema.
 func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string) {
 	s, has := f.schema, make([]bool, len(f.columns))
 	for _, field := range fields {

@@ -82,7 +82,8 @@ func (t *Table) locate(all []validate.Warning) []validate.Warning {
 func (t *Table) expectTotals(config Parser) {
 	ahead, whole := t.firstRows()
 	t.sample = slices.Clone(ahead[:min(len(ahead), 200)])
-	// with SkipBad, totals rows are skipped even if AsIs is set
+	// AsIs normally turns off the detection of totals rows. If the user also asked to skip bad
+	// rows, totals rows are still detected and skipped.
 	if !config.AsIs || config.SkipBad > 0 {
 		comma := config.DecimalComma || dialects.HasDecimalComma(config.Numbers) ||
 			config.Numbers == "" && t.Separator == ';'
@@ -110,8 +111,9 @@ func (t *Table) CheckHeader(skipBad bool) error {
 	return err
 }
 
-// checkHeaderMissing returns an error if a header that does not match the schema is really a data
-// row. No flag overrides this error, because no column can be identified.
+// checkHeaderMissing returns an error if the file seems to have no header, because its first line
+// matches no schema column and looks like data. The user cannot override this error with a flag,
+// because no column can be identified without a header.
 func (t *Table) checkHeaderMissing(s *schemas.Schema) error {
 	if headerScore(t.Header, s) > 0 || t.typed != nil && t.typed.Columns != nil {
 		return nil
@@ -136,7 +138,8 @@ func (t *Table) checkRepeatedHeader(fields []string) error {
 			return nil
 		}
 	}
-	// A header without letters, such as 0,1,2, could equal a real row by coincidence.
+	// The row equals the header. Accept it if the header has no letters, as in 0,1,2, because a
+	// real row could have the same values by coincidence.
 	if !strings.ContainsFunc(strings.Join(t.Header, ""), unicode.IsLetter) {
 		return nil
 	}

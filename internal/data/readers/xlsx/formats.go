@@ -75,7 +75,8 @@ func parseFormat(code string) (f numberFormat) {
 	}
 	signs, _, _ := strings.Cut(strings.ToLower(literals.ReplaceAllString(code, "")), ";")
 	f.time, f.percent = strings.ContainsAny(signs, "ymdhs"), strings.Contains(signs, "%")
-	// a format such as 0.0M is a number, not a month
+	// A format with digit placeholders, such as 0.0M, is a number format. Its M does not mean a
+	// month.
 	f.time = f.time && !strings.ContainsAny(strings.TrimRight(signs, ".0"), "0#?")
 	f.date = strings.ContainsAny(signs, "yd") || !strings.ContainsAny(signs, "hs")
 	if strings.Trim(code, "0") == "" {
@@ -97,14 +98,17 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	if f.time && x >= 0 && x < year10000 {
 		return grid.Cell{Text: f.timeOf(x, from1904)}
 	}
-	if f.percent { // shift the exponent, because 0.07*100 is 7.000000000000001
+	// Multiply by 100 by changing the decimal exponent. Floating-point multiplication would turn
+	// 0.07 into 7.000000000000001.
+	if f.percent {
 		digits, power, _ := strings.Cut(strconv.FormatFloat(x, 'e', -1, 64), "e")
 		n, _ := strconv.Atoi(power)
 		x, _ = strconv.ParseFloat(digits+"e"+strconv.Itoa(n+2), 64)
 		return grid.Cell{Text: grid.Float(x, 64).Text + "%", Number: true}
 	}
 	cell := grid.Float(x, 64)
-	// keep integers verbatim; some programs write more digits than Excel keeps
+	// Keep the digits of an integer exactly as stored. Some programs write more digits than Excel
+	// keeps, and converting to a float could lose them.
 	if strings.Trim(stored, "0123456789") == "" {
 		cell = grid.Cell{Text: strings.Repeat("0", max(0, int(f.digits)-len(stored))) + stored}
 	}
@@ -117,8 +121,9 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	return cell
 }
 
-// precisionOf returns grid.Cell's LostAt and Shows for a stored number with more than 15 digits. x
-// is the nearest float64.
+// precisionOf examines a stored number of more than 15 digits for signs of rounding. x is the
+// nearest float64. If the program that wrote the file had at most the precision lostAt, the number
+// has lost digits. The second result is the minimum precision needed to write the number.
 func precisionOf(stored string, x float64) (lostAt, shows grid.Precision) {
 	digits := significant(stored)
 	switch small := math.Abs(x) < 1<<53; {

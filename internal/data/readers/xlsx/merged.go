@@ -39,7 +39,9 @@ var mergeCell = regexp.MustCompile(
 // import time.
 func (r *Reader) readMerged(name string) error {
 	const window, spanBytes = 1 << 16, 12
-	in, err := r.parts[name].Open() // r.open has already charged this part to the allowance
+	// Open the sheet directly, because r.open has already counted its size against the
+	// decompression limit.
+	in, err := r.parts[name].Open()
 	if err != nil {
 		return damaged(err)
 	}
@@ -70,7 +72,8 @@ func (r *Reader) readMerged(name string) error {
 
 func (m *merged) add(tags []byte) {
 	for _, ref := range mergeCell.FindAllSubmatch(tags, -1) {
-		// on overflow, ParseInt returns the maximum value
+		// The errors can be ignored. The pattern matches only digits, and on overflow ParseInt
+		// returns the maximum value.
 		top, _ := strconv.ParseInt(string(ref[2]), 10, 32)
 		bottom, _ := strconv.ParseInt(string(ref[3]), 10, 32)
 		if bottom > top {
@@ -99,7 +102,8 @@ func (m *merged) fill(line int, cells []grid.Cell) ([]grid.Cell, error) {
 	switch {
 	case held > grid.MaxRow:
 		return nil, grid.ErrLongRow
-	case len(m.open) > maxColumns: // only possible if ranges overlap
+	// There can be more merged ranges than columns only if the ranges overlap, which is invalid.
+	case len(m.open) > maxColumns:
 		return nil, grid.ErrDamaged
 	}
 	return cells, nil

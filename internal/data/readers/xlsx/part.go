@@ -26,8 +26,9 @@ type part struct {
 	text       []byte
 }
 
-// open opens a part and charges its declared size to the file's decompression allowance.
-// archive/zip never decompresses more than the declared size.
+// open opens one XML file of the workbook's zip archive. It counts the declared size against the
+// limit on decompressed bytes. The declared size can be trusted, because archive/zip never
+// decompresses more than that.
 func (r *Reader) open(name string) (*part, error) {
 	f := r.parts[name]
 	if f == nil {
@@ -47,7 +48,8 @@ func (r *Reader) open(name string) (*part, error) {
 
 func damaged(cause error) error { return fmt.Errorf("%w (%.80v)", grid.ErrDamaged, cause) }
 
-// ended converts io.EOF, the normal end of a part, to nil.
+// ended returns nil if err is io.EOF, which is the normal end of an XML file. It returns other
+// errors unchanged.
 func ended(err error) error {
 	if errors.Is(err, io.EOF) {
 		return nil
@@ -92,10 +94,11 @@ func (p *part) attr(name string) string {
 	return ""
 }
 
-// each calls see for every token of a metadata part, such as the styles or the list of sheets.
+// each reads a metadata file of the workbook, such as the styles or the list of sheets, and calls
+// the callback for every XML token.
 func (r *Reader) each(name string, see func(*part)) error {
-	// The data retained from a part is smaller than the part, so checking its size bounds memory
-	// use.
+	// Callers keep data from this XML file in memory. They keep less than the file's size, so
+	// limiting that size also limits memory use.
 	if f := r.parts[name]; f != nil && f.UncompressedSize64 > uint64(r.file.Room.Bytes()) {
 		return fmt.Errorf("the workbook's part %.80q needs more memory than the reader's limit of %d "+
 			"MiB; copy the values to a new workbook, or save them as CSV UTF-8",
@@ -110,9 +113,10 @@ func (r *Reader) each(name string, see func(*part)) error {
 	return ended(err)
 }
 
-// content reads to the end of the element that has just started. It returns the text of its <t>
-// elements, excluding phonetic hints, or the text of <v> if there are none. It also reports whether
-// the element has a formula.
+// content reads to the end of the XML element that has just started, such as a cell. It returns the
+// text of the <t> (text) elements inside it, excluding phonetic hints. If there is no <t> element,
+// it returns the text of the <v> (value) element. It also reports whether the element has a
+// formula.
 func (p *part) content() (text string, formula bool, err error) {
 	var all []byte
 	var inText, phonetic, inline bool
@@ -124,7 +128,9 @@ func (p *part) content() (text string, formula bool, err error) {
 		case p.start == "rPh", p.end == "rPh":
 			phonetic = p.start != ""
 		case p.start == "t" && !phonetic:
-			if !inline { // discard <v>, in which some programs repeat the text
+			// This is the first <t> element. Discard any text read from <v>, because some programs
+			// write the same text in both.
+			if !inline {
 				all = all[:0]
 			}
 			inText, inline = true, true

@@ -23,7 +23,7 @@ func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
 		if r.sheet.start != "row" {
 			continue
 		}
-		number, _ := strconv.Atoi(r.sheet.attr("r")) // the row number is optional
+		number, _ := strconv.Atoi(r.sheet.attr("r")) // a row may omit its number, which gives 0
 		r.line = max(number, r.line+1)
 		err := r.readRow()
 		if err == nil && len(r.cells) > 0 {
@@ -112,5 +112,6 @@ func (r *Reader) cellOf(text, kind, style string) (_ grid.Cell, err error) {
 		}
 		return format.cell(strings.TrimSpace(text), r.from1904), nil
 	}
-	return grid.Cell{Text: text}, err // includes error values such as #N/A, and ISO 8601 dates
+	// All other cells are returned as text, including ISO 8601 dates and error values such as #N/A.
+	return grid.Cell{Text: text}, err
 }

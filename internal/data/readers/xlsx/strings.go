@@ -24,12 +24,14 @@ func (s sharedStrings) close() {
 }
 
 func (r *Reader) readStrings(name string) error {
-	if r.parts[name] == nil { // the workbook uses only inline strings
+	// A workbook has no shared string table if all of its texts are stored in the cells themselves.
+	if r.parts[name] == nil {
 		return nil
 	}
 	p, err := r.open(name)
 	if err == nil {
-		err = r.shared.add("") // writes the start offset of the first string
+		// Adding an empty string records offset 0, at which the first real string starts.
+		err = r.shared.add("")
 	}
 	for err == nil {
 		err = p.next()

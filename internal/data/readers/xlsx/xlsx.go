@@ -114,7 +114,7 @@ func (r *meteredReader) ReadAt(b []byte, at int64) (int, error) {
 var errNoWorkbook = errors.New("the file is a zip archive but not an .xlsx workbook; extract it, " +
 	"or save the spreadsheet as .xlsx or CSV UTF-8")
 
-// mainPart returns the name of the part that lists the sheets.
+// mainPart returns the name of the XML file in the archive that lists the workbook's sheets.
 func (r *Reader) mainPart() (name string, err error) {
 	const links = "_rels/.rels"
 	name = "xl/workbook.xml"
@@ -129,8 +129,8 @@ func (r *Reader) mainPart() (name string, err error) {
 	return name, err
 }
 
-// target returns the name of the part that the current relationship element points to. A relative
-// target is resolved against the given directory.
+// target returns the name of the archive file to which the current <Relationship> element points. A
+// relative name is resolved against the given directory.
 func (p *part) target(folder string) string {
 	target := strings.ToLower(strings.ReplaceAll(p.attr("Target"), `\`, "/"))
 	if path.IsAbs(target) {
@@ -139,8 +139,8 @@ func (p *part) target(folder string) string {
 	return path.Join(folder, target)
 }
 
-// readWorkbook reads the list of sheets. It returns the names of the shared strings part and the
-// styles part, which are empty if the workbook has no such part.
+// readWorkbook reads the list of sheets. It returns the names of the archive files that hold the
+// shared strings and the styles. A name is empty if the workbook has no such file.
 func (r *Reader) readWorkbook() (strs, styles string, err error) {
 	book, err := r.mainPart()
 	if err != nil {
@@ -164,7 +164,8 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if len(targets) == 0 { // another kind of Office file, such as a Word document
+	// An archive without worksheets is another kind of Office file, such as a Word document.
+	if len(targets) == 0 {
 		return "", "", errNoWorkbook
 	}
 	return strs, styles, r.each(book, func(p *part) {
@@ -184,8 +185,8 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 // maxTried is the maximum number of sheets that are searched for data.
 const maxTried = 1000
 
-// Sheet returns the name of the open sheet. only is true if it is certain that no other sheet
-// contains data.
+// Sheet returns the name of the open sheet. The second result is true if it is certain that no
+// other sheet contains data.
 func (r *Reader) Sheet() (name string, only bool) {
 	mayHaveValues := func(s sheet) bool {
 		if s == r.chosen {
