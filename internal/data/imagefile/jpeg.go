@@ -73,7 +73,8 @@ func (f *File) readSegments() error {
 	return nil
 }
 
-// errRestarts reports a limitation of image/jpeg: in a single-component scan, it counts the units
+// errRestarts is returned when image/jpeg fails on a progressive JPEG that has restart markers. The
+// cause is a limitation of that package: in a scan of one colour component, it counts the units
 // between restart markers as if the scan contained all components.
 var errRestarts = errors.New("choir cannot read a progressive JPEG that has restart markers; " +
 	"convert it losslessly with: jpegtran -copy all -outfile NEW FILE")

@@ -42,7 +42,9 @@ func filters(size, n int) []filter {
 	step := float64(size) / float64(n)
 	radius, all := max(step, 1), make([]filter, n)
 	for i := range all {
-		centre := float64((float64(i) + .5) * step) // the conversion prevents a fused multiply-add
+		// The explicit float64 conversion stops the compiler from using a fused multiply-add, whose
+		// rounding would make the result depend on the processor.
+		centre := float64((float64(i) + .5) * step)
 		first, end := max(int(centre-radius+.5), 0), min(int(centre+radius+.5), size)
 		height := func(k int) float64 { return max(1-math.Abs(float64(k)+.5-centre)/radius, 0) }
 		sum := 0.0

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// OpenText is like Open for a string that contains the raw file, its standard or URL-safe base64
-// encoding, or a data URL.
+// OpenText opens an image file that is held in a string. The string may contain the raw file, its
+// standard or URL-safe base64 encoding, or a data URL.
 func OpenText(text string) (*File, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("the image is missing")
@@ -55,7 +55,8 @@ func Text(pixels []byte, size Size) string {
 	return base64.StdEncoding.EncodeToString(file.Bytes())
 }
 
-// PackedText is like Text for pixels that were packed with Pack.
+// PackedText encodes an image as a base64 PNG file. The image's pixels must have been packed with
+// Pack.
 func PackedText(values []float64, size Size) string {
 	pixels := make([]byte, size.Values())
 	Unpack(values, pixels, 1)

@@ -37,7 +37,9 @@ type Record struct {
 	Mark uint16
 
 	files uint64 // number of imported files
-	days  uint64 // bit n is set if something arrived n days before Arrived
+	// days is a bit set of the days with imports. Bit n is set if a file or rows arrived n days
+	// before Arrived.
+	days uint64
 }
 
 // Refusal describes the most recent rejection of a file.
@@ -75,8 +77,9 @@ func (r *Record) TakeFile(at time.Time, mark uint16) {
 	r.files++
 }
 
-// Refuse returns a Refusal for a file that has just been rejected. The Refusal notes how many files
-// have been imported so far, for StillRefused. Refuse does not modify the record.
+// Refuse returns a Refusal for a file that has just been rejected. The Refusal stores the current
+// number of imported files, so that StillRefused can detect a later successful import. Refuse does
+// not modify the record.
 func (r Record) Refuse(at time.Time, kind Kind) Refusal {
 	return Refusal{hourOf(at), kind, r.files}
 }
@@ -84,9 +87,10 @@ func (r Record) Refuse(at time.Time, kind Kind) Refusal {
 // StillRefused reports whether a file was rejected and no file has been imported since.
 func (r Record) StillRefused() bool { return r.Refusal.Kind != "" && r.Refusal.files == r.files }
 
-// UsualGap returns the second-longest gap between days with arrivals in the eight weeks before the
-// last arrival. It ignores the longest gap, which may be a holiday. It returns 0 if there are fewer
-// than four such days.
+// UsualGap estimates the longest normal wait between imports. It looks at the days on which data
+// arrived, in the eight weeks before the last arrival. It returns the second-longest gap between
+// those days, because the longest may be a holiday. It returns 0 if data arrived on fewer than four
+// days.
 func (r Record) UsualGap() time.Duration {
 	if bits.OnesCount64(r.days) < minDays {
 		return 0

@@ -14,9 +14,11 @@ import (
 // target holds the label of each sampled row as a vector with one non-zero entry. A class is
 // one-hot encoded, and a numeric label is stored as its normalised rank at index 0.
 type target struct {
-	class []int // index of the non-zero entry, or -1 if the label is missing
+	// class holds, for each row, the index of the label vector's non-zero entry. The index is -1 if
+	// the row has no label.
+	class []int
 	value []float64
-	sums  []float64 // sum of value for each class
+	sums  []float64 // sums is the sum of the label vectors of all rows, indexed by class.
 	rows  float64   // number of rows that have a label
 }
 
@@ -114,7 +116,8 @@ func (t *target) explainedBy(p *profile) float64 {
 	switch p.column.Kind {
 	case schemas.Numeric:
 		groups = numberGroups(p.sampled(schemas.Numeric))
-	// use only presence: duplicate texts would trivially predict the label
+	// For times and texts, test only whether a value is present. Grouping rows by value would be
+	// misleading, because duplicate texts would trivially predict the label.
 	case schemas.Time, schemas.Text:
 		groups = present
 	}
@@ -126,7 +129,10 @@ func (t *target) explainedBy(p *profile) float64 {
 // explains nothing. Group means are smoothed towards the overall mean. The prior argument is the
 // weight of the overall mean, as a number of rows.
 func (t *target) explained(groups []int, prior float64) float64 {
-	type group struct{ rows, square, overlap float64 } // Σ sum², and Σ sum·mean, over the classes
+	// A group summarises the rows that share a value or bin. Let S be the sum of their label
+	// vectors. Then square is the dot product of S with itself, and overlap is the dot product of S
+	// with the mean label vector of all rows.
+	type group struct{ rows, square, overlap float64 }
 	all, sums, meanSquare := make([]group, len(groups)+1), map[[2]int]float64{}, 0.
 	for _, sum := range t.sums {
 		meanSquare += sum * sum / (t.rows * t.rows)
@@ -184,20 +190,24 @@ func (t *target) jumps(numbers []float64) bool {
 	return false
 }
 
-// jagged reports whether the mean label has many peaks or dips across a column's values (levels). A
-// peak or dip is significantly above or below both adjacent levels. A trend, a bend or a step has
-// none, and a single raised interval has only one.
+// jagged reports whether the mean label, plotted against a column's values, has many peaks or dips.
+// A peak is a value whose mean label is significantly above that of both neighbouring values, and a
+// dip is the opposite. A trend, a bend or a step has no peak or dip, and a single raised interval
+// has only one.
 func jagged(levels []level) bool {
 	const (
 		minRows = 10
-		margin  = 2 // in standard errors; about 1 % of levels exceed this margin at random
+		// A peak or dip must differ from both neighbours by this many standard errors. About 1 % of
+		// values do so at random.
+		margin = 2
 	)
 	levels = slices.DeleteFunc(levels, func(l level) bool { return l.rows < minRows })
 	var rows, within float64
 	for _, l := range levels {
 		rows, within = rows+l.rows-1, within+l.square-l.sum*l.sum/l.rows
 	}
-	noise := func(l level) float64 { // variance of the level's mean
+	// noise estimates the variance of the mean label at one value of the column.
+	noise := func(l level) float64 {
 		return (max(within/rows, (l.square-l.sum*l.sum/l.rows)/l.rows) + 1e-9) / l.rows
 	}
 	apart := func(a, b level) float64 {

@@ -12,10 +12,16 @@ import (
 // Thresholds for detecting integers that are unordered categorical codes, such as branch numbers.
 
 const (
-	shortCode    = 999 // larger values may be customer ids, unless the name suggests otherwise
-	rowsPerCode  = 5   // minimum average number of rows per code
-	manyCodes    = 255 // more distinct codes above shortCode stay numeric, as postcodes do
-	longestCycle = 24  // longest time cycle that becomes a category: hours, but not days of a month
+	// Integers above shortCode may be customer ids. They are listed as categories only if the
+	// column's name suggests codes or items.
+	shortCode   = 999
+	rowsPerCode = 5 // minimum average number of rows per code
+	// A column with codes above shortCode becomes a category only if it has at most manyCodes
+	// distinct values. This excludes columns such as postcodes.
+	manyCodes = 255
+	// A column that is named like a cyclic time component is assumed to hold codes if no value
+	// exceeds longestCycle. This covers hours, but not days of a month.
+	longestCycle = 24
 )
 
 // detectCodes turns a numeric column into a category or a hashed id if its name or values suggest
@@ -62,7 +68,9 @@ func (p *profile) listRange() {
 	}
 	for word := range p.words {
 		if !slices.Contains(p.column.Categories, schemas.WithoutPoint(word)) {
-			p.column.Open = true // accept markers such as NA
+			// The file has a value outside the list, such as NA. An open category reads it as
+			// missing.
+			p.column.Open = true
 		}
 	}
 }
@@ -90,8 +98,9 @@ func smooth(counts map[float64]float64) bool {
 	return pairs >= 8 && variance > .5 && covariance > .65*variance
 }
 
-// scattered reports whether many adjacent numbers have very different frequencies. Real quantities
-// have such spikes only at round numbers, dozens and prices that end in 9.
+// scattered reports whether many consecutive integers have very different frequencies, which
+// suggests that they are codes. Round numbers, dozens and prices that end in 9 are not compared,
+// because real quantities also have spikes there.
 func scattered(counts map[float64]float64) bool {
 	round := func(x float64) bool {
 		return math.Mod(x, 5) == 0 || math.Mod(x, 6) == 0 || math.Mod(x, 10) == 9
@@ -110,7 +119,7 @@ func scattered(counts map[float64]float64) bool {
 
 // longTail reports whether the column is so right-skewed that it should be log-transformed.
 func (p *profile) longTail() bool {
-	const skewed = 2 // skewness of an exponential distribution
+	const skewed = 2 // The threshold is the skewness of an exponential distribution.
 	if p.low < 0 || p.high <= 10 || p.values < minSampleRows {
 		return false
 	}

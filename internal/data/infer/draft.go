@@ -58,7 +58,9 @@ type DraftOptions struct {
 type Ignored struct {
 	Name string
 	Why  string
-	As   *schemas.Column // a definition that would include the column, or nil if there is none
+	// As is a definition that the user could add to the schema to include the column. It is nil if
+	// the draft suggests none.
+	As *schemas.Column
 }
 
 // FromReader reads a whole file and infers a schema for it. The file can then be read with this
@@ -86,8 +88,9 @@ func FromFile(
 	return d.draft()
 }
 
-// profileFile profiles a file, rereading it until no more format options are detected. Each pass
-// starts from a copy of the given drafter, which must not have read any rows.
+// profileFile builds the column profiles of a file. Whenever it detects a format option, such as
+// the encoding, it rereads the file with that option. Each pass starts from a copy of the given
+// drafter, which must not have read any rows.
 func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, error) {
 	how := blank.how
 	start, stuck := r.Seek(0, io.SeekCurrent)
@@ -97,7 +100,9 @@ func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, er
 		}
 		return stuck == nil
 	}
-	for { // terminates because each repeated pass sets an option that was unset
+	// The loop terminates, because the file is reread only after another format option has been
+	// detected.
+	for {
 		d := blank
 		d.how, d.byName = how, map[string]int{}
 		err := d.read(f, r)
@@ -131,8 +136,9 @@ type drafter struct {
 	keepsValues bool // whether the profiles record every value
 	isJSON      bool // whether the file is in JSON Lines format
 
-	// These fields are used only in joint drafts. They hold the position of each row in the file,
-	// and the invalid cells that profiling skips.
+	// These fields are used only in a joint draft, which is one schema for the files of several
+	// nodes. They hold the position of each row in the file, and the invalid cells that profiling
+	// skips.
 	lines       []int
 	locator     parse.Locator
 	outliers    []*outliers
@@ -305,8 +311,8 @@ func (d *Draft) take(p *profile) {
 	}
 }
 
-// add adds a profile for a new column. The among argument is the expected total number of columns,
-// which share one memory budget.
+// add adds a profile for a new column. All profiles share one memory budget, so the last argument
+// gives the expected total number of columns.
 func (d *drafter) add(name string, among int) *profile {
 	d.byName[name] = len(d.columns)
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)

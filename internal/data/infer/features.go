@@ -10,9 +10,15 @@ import (
 
 // Thresholds on the fraction of the label's variance that a single column explains.
 const (
-	minExplained    = .02 // below this, an id column would only cause overfitting
-	leakShare       = .7  // above this, warn of label leakage in classification
-	leakShareOfRank = .95 // the same in regression, where strong predictors are often legitimate
+	// An id column that explains less than this fraction is ignored, because it would only
+	// cause overfitting.
+	minExplained = .02
+	// In classification, a column that explains more than this fraction causes a warning about
+	// label leakage.
+	leakShare = .7
+	// In regression, the threshold for the leakage warning is higher, because strong predictors are
+	// often legitimate.
+	leakShareOfRank = .95
 )
 
 // rowsPerID is the minimum average number of rows per id for an id column to be a useful feature.
@@ -44,7 +50,9 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	bare := !slices.ContainsFunc(others,
 		func(p *profile) bool { return p.ignored == "" && !p.oneDay })
 	for _, p := range d.columns {
-		if p.namesNodes && d.keepsValues && !p.owner { // only in joint drafts (choir try)
+		// The column that assigns rows to nodes can become a feature only in a draft for several
+		// nodes (choir try), which is when keepsValues is set.
+		if p.namesNodes && d.keepsValues && !p.owner {
 			p.listNodes(d.rows)
 		}
 		switch {
@@ -53,7 +61,9 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 		case p.hasPhrases():
 			p.asText()
 			out.ignore(Ignored{p.name, "the column contains short texts, which may be names", &p.column})
-		case p.optional && p.column.Categories == nil: // a suggestion must not list values
+		// Suggest a definition with which the user could include the ignored column, but only if
+		// that definition lists none of the column's values.
+		case p.optional && p.column.Categories == nil:
 			out.ignore(Ignored{p.name, p.ignored, &p.column})
 		default:
 			out.ignore(Ignored{p.name, p.ignored, nil})
@@ -80,15 +90,16 @@ func (p *profile) listNodes(rows int) {
 	plain := schemas.Readable(p.name) && p.unusable == "" && !p.lists && !p.booleans && !p.rounded
 	few := shops > 1 && shops <= min(maxShops, rows/rowsPerShop)
 	if !p.aboutPeople() && plain && few && p.asCategory(rows) {
-		p.ignored, p.column.Open = "", true // accept shops that join later
+		// Use the column, and make it an open category so that shops that join later are accepted.
+		p.ignored, p.column.Open = "", true
 		p.note = joinNotes("the column identifies each row's node, so that models can distinguish "+
 			"the nodes",
 			p.note)
 	}
 }
 
-// choose marks the column as ignored if it is unlikely to be a useful feature. The enough argument
-// reports whether the file has usable features other than ids.
+// choose marks the column as ignored if it is unlikely to be a useful feature. If the file has no
+// usable features other than ids, the second argument is false, and even weak columns are kept.
 func (p *profile) choose(explained float64, enough bool, when *profile) {
 	switch kind := p.column.Kind; {
 	case p.ignored != "":

@@ -49,7 +49,7 @@ type collection struct {
 	files   []*nodeFile
 	columns []*sharedColumn // the union of the columns of all files
 
-	owner   string // JointOptions.Owner
+	owner   string // the name of the owner column, if the caller gave one
 	noOwner bool
 }
 
@@ -232,7 +232,9 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	for _, e := range c.files {
 		given := e.how
 		if err := c.profileFile(e); err != nil || !slices.Contains(unfit, e) {
-			e.how = given // if profiling failed, the check below reports the error
+			// Restore the caller's format options if the file already matched the schema, or if
+			// profiling failed. In the second case, the validation below reports the error.
+			e.how = given
 		}
 	}
 	err := c.hideOutliers(unfit, s)
@@ -251,7 +253,9 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	}
 	for _, e := range unfit {
 		_, err := c.check(e, s)
-		if err != nil && len(c.files) == 1 { // choir try can use a single file despite invalid keys
+		// If there is only one file, choir try can use it even if its keys are invalid. Validate
+		// the file again without the key, and only warn if that succeeds.
+		if err != nil && len(c.files) == 1 {
 			refusal := err
 			if _, err = c.check(e, s.WithoutKeys()); err == nil {
 				out.Warnings = append(out.Warnings, "an import would reject the file: "+refusal.Error())
@@ -288,7 +292,8 @@ func (c *collection) checkAll(out *Draft) error {
 			unlabelled = append(unlabelled, fmt.Sprintf("%d in %s", s.NoOutcome, e.name))
 		}
 	}
-	if len(c.files) > 1 { // a single file's draft already has these warnings
+	// The draft of a single file already holds that file's skipped rows and warnings.
+	if len(c.files) > 1 {
 		out.Skipped = all
 	}
 	if unlabelled != nil {

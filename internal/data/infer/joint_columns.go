@@ -74,8 +74,9 @@ func (c *collection) match() {
 	c.nameAsCaller()
 }
 
-// nameAsCaller chooses how to spell the column names if the files differ. It uses the names of the
-// first file that spells the label exactly as the caller did.
+// nameAsCaller chooses the spelling of column names when it differs between files, as with "Order
+// ID" and "order_id". It finds the first file that spells the label exactly as the caller did, and
+// uses that file's names.
 func (c *collection) nameAsCaller() {
 	at := slices.IndexFunc(c.files, func(e *nodeFile) bool {
 		_, has := e.byName[schemas.Composed(c.options.Label)]
@@ -108,7 +109,9 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 	first := c.files[0]
 	d := &drafter{name: fmt.Sprintf("%s and the other files", first.name), options: c.options,
 		how: readers.CSV{Zone: first.how.Zone}, byName: map[string]int{}}
-	d.options.Assume = false // the positive class is chosen per file
+	// Do not guess the label's positive class from the combined rows. It is chosen for each file
+	// separately.
+	d.options.Assume = false
 	if label != nil {
 		d.options.Label = label.name
 	}
@@ -129,7 +132,9 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 			d.sampleRow()
 			for k, s := range c.columns {
 				if next[k] != nil {
-					_ = s.all.observe(next[k]()) // cannot fail: the value was profiled before
+					// This cannot fail, because the same value was accepted when its own file was
+					// profiled.
+					_ = s.all.observe(next[k]())
 				}
 			}
 			d.rows++
@@ -145,7 +150,7 @@ func (c *collection) pool(label *sharedColumn) *drafter {
 // normalizer converts a column's values from different files to one common format.
 type normalizer struct {
 	label     bool
-	booleans  bool              // whether the files use words such as yes and no
+	booleans  bool              // whether the column's values are booleans, such as yes and no
 	canonical map[string]string // maps each lower-cased word to the form in which it first occurred
 }
 
@@ -163,8 +168,9 @@ func (p *profile) isBoolean() bool {
 			func(word string) bool { return !schemas.IsBoolean(word) })
 }
 
-// reader returns a function that yields one file's normalised values row by row. The positive
-// argument is the file's positive label class.
+// reader returns a function that yields a column's values in one file, row by row, converted to the
+// format that all files share. The last argument is the label value that means true in this file,
+// if one is set.
 func (s normalizer) reader(p *profile, positive string) func() string {
 	next, numbers, times := p.recorded.reader(), p.fits(schemas.Numeric), p.fits(schemas.Time)
 	return func() string {
@@ -192,11 +198,13 @@ func (s normalizer) reader(p *profile, positive string) func() string {
 	}
 }
 
-// inherit copies to the pooled profile the properties that can only be detected in individual
-// files.
+// inherit completes the profile that covers a column's rows in all files. It copies the properties
+// that only the profiles of the individual files record, such as the time zone and the currency.
 func (c *collection) inherit(s *sharedColumn, label bool) {
 	all := s.all
-	all.checks = validate.Column{} // validation warnings are produced per file, in checkAll
+	// Discard the validation statistics of the combined rows, because checkAll validates each file
+	// separately.
+	all.checks = validate.Column{}
 	var numbers, words *nodeFile
 	largest := 0
 	c.each(s, func(e *nodeFile, p *profile) {
@@ -345,7 +353,9 @@ func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []stri
 	return slices.Concat(warnings, c.aliasWarnings(schema), c.overlapWarnings())
 }
 
-// unitWarnings warns of files whose median value or currency differs from that of the median file.
+// unitWarnings warns if the files seem to use different units in a numeric column. It sorts the
+// files by their median value, and takes the middle file as the reference. A file gets a warning if
+// its median is far from the reference's, or if its currency differs.
 func (c *collection) unitWarnings(s *sharedColumn) (warnings []string) {
 	type typical struct {
 		file, unit string

@@ -16,11 +16,15 @@ import (
 // imply that they are unique.
 
 const (
-	minKeyRows    = 20  // with fewer rows, values may be unique by coincidence
-	minPeopleRows = 100 // with fewer rows, each customer may appear once by coincidence
-	// seriesEvidence is the threshold for accepting a column as part of a time series key. If the
-	// column's values were random, at least this many duplicate keys must be expected, so that
-	// their absence is no coincidence.
+	// A key is inferred only from at least this many rows. With fewer, values may be unique by
+	// coincidence.
+	minKeyRows = 20
+	// A customer id can be the key only with at least this many rows. With fewer, each customer may
+	// appear once by coincidence.
+	minPeopleRows = 100
+	// seriesEvidence guards against adding a column to a time series key that is unique only by
+	// coincidence. The number of duplicate keys is estimated as if the column's values were random.
+	// The column is accepted only if that estimate is at least seriesEvidence.
 	seriesEvidence = 10
 	seriesColumns  = 8 // maximum number of candidate columns for a time series key
 )
@@ -96,8 +100,8 @@ func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColu
 			}
 		}
 	}
-	// Prefer a column with item numbers to one with item names. Columns that only describe the row
-	// come last.
+	// Try first the columns that most likely identify an item or a shop. For example, item numbers
+	// come before item names, and purely descriptive columns come last.
 	slices.SortStableFunc(things,
 		func(a, b *sharedColumn) int { return b.all.identifierRank() - a.all.identifierRank() })
 	for _, id := range ids {
@@ -140,7 +144,9 @@ func (p *profile) identifierRank() (rank int) {
 // This is the case if its name suggests a row number, or if in some file its numbers start near 1
 // and have few gaps.
 func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
-	const start, sparse = 10, 10 // tolerate gaps, since the export may have been filtered
+	// A counter starts at 10 or below, and reaches at most 10 times the number of rows. This allows
+	// for gaps, because the export may have been filtered.
+	const start, sparse = 10, 10
 	counts := rowNumbers.MatchString(s.name)
 	c.each(s, func(e *nodeFile, p *profile) {
 		low, high, next := math.Inf(1), math.Inf(-1), p.recorded.reader()
@@ -184,7 +190,9 @@ func (c *collection) series(
 	if !c.regular(when) || slices.ContainsFunc(c.columns, (*sharedColumn).groupsLines) {
 		return nil
 	}
-	level := [][]int{nil} // candidate combinations, as indices into the things slice
+	// level holds the combinations of columns of the current size. Each combination is a list of
+	// indices into the candidate columns (things).
+	level := [][]int{nil}
 	for range 3 {
 		var wider [][]int
 		for _, places := range level {
@@ -224,9 +232,9 @@ func (c *collection) daily(when *sharedColumn) bool {
 	return daily
 }
 
-// groupsLines reports whether the column identifies orders that span several rows. In such a file,
-// time and item cannot be the key. They are unique within an order, but another order may have the
-// same time and item.
+// groupsLines reports whether the column holds order ids, and some orders span several rows. Such a
+// file cannot use time and item as its key, because two different orders may have the same time and
+// item.
 func (s *sharedColumn) groupsLines() bool {
 	return s.all.header.Reference && s.all.column.Kind == schemas.ID &&
 		!s.every(func(p *profile) bool { return p.unique })
@@ -255,13 +263,16 @@ func (c *collection) regular(when *sharedColumn) bool {
 	return 2*usual >= all
 }
 
-// fillsGrid reports whether a unique key of time and series is more than a coincidence. This
-// requires rows for a large fraction of all combinations of time and series. Each column that
-// identifies the series (the of argument) is tested separately, because a column that distinguishes
-// only a few otherwise equal rows may do so by coincidence.
+// fillsGrid reports whether a candidate key for time series, such as date and shop, is unique by
+// design rather than by coincidence. The file must have rows for a large fraction of all
+// combinations of time and series. The last argument lists the columns that identify a series. Each
+// is tested separately, because a column that distinguishes only a few otherwise equal rows may do
+// so by coincidence.
 func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
 	const minFilled = .2
-	clashes := make([]float64, len(of)) // expected duplicates if the column's values were random
+	// clashes holds, for each series column, the expected number of duplicate keys if that column's
+	// values were random.
+	clashes := make([]float64, len(of))
 	for i, e := range c.files {
 		rows, series := float64(e.rows), float64(c.countDistinct(i, of, false))
 		filled := rows / series / float64(c.countDistinct(i, []*sharedColumn{when}, false))
@@ -326,10 +337,12 @@ func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ig
 	return s, ignored
 }
 
-// asKey makes a feature column part of the key. A key column must keep different values distinct. A
-// list of values does so if Open is false, because a table then adds new values to the list. Hashes
-// can collide, so hashed ids that do not identify people are converted to listed ids. Other hashed
-// ids are left unchanged, so the resulting schema fails validation.
+// asKey returns the definition of a feature column for use in the key. A key column must never map
+// two different values to the same number. The column therefore stops being an open category, so
+// that a table adds new values to its list rather than reading them as missing.
+//
+// Hashes can collide, so hashed ids are converted to a list of ids, unless they may identify
+// people. Such ids stay hashed, and the resulting schema fails validation.
 func (p *profile) asKey(c schemas.Column) schemas.Column {
 	c.Key, c.Open = true, false
 	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {
@@ -342,7 +355,8 @@ func (p *profile) asKey(c schemas.Column) schemas.Column {
 		slices.SortFunc(words, compareNatural)
 		c.Hashed, c.Categories, c.Min, c.Max = false, words, 1, float64(len(words))
 	}
-	// The category list is nearly full, so switch to listed ids, which allow more values.
+	// The column has nearly the maximum number of categories. Make it an id column, which can list
+	// more values.
 	if c.Kind == schemas.Category && 10*len(p.words) > 9*schemas.MaxCategories {
 		c.Kind, c.Min, c.Max = schemas.ID, 1, float64(len(c.Categories))
 	}

@@ -54,7 +54,9 @@ func (c *collection) findLabel() (*sharedColumn, error) {
 	}
 	guess := all.guessLabel()
 	for _, e := range c.files {
-		if e.how.Positive != "" && e.guessLabel() != nil { // the column with the positive class
+		// If a file has a positive class set, prefer the column in that file that contains this
+		// value.
+		if e.how.Positive != "" && e.guessLabel() != nil {
 			guess = e.guessLabel()
 		}
 	}
@@ -75,9 +77,9 @@ func (p *profile) hasWord(word string) string {
 	return ""
 }
 
-// guessPositive guesses the positive class if the label has the same two non-boolean values in all
-// files. Otherwise it returns "". It also returns "" if a file has no positive row, because an
-// import requires one; the label then stays a category.
+// guessPositive guesses which label value means true, if all files use the same two non-boolean
+// values. Otherwise it returns "". It also returns "" if some file has no row with the guessed
+// value, because an import would reject that file. The label then stays a category.
 func (c *collection) guessPositive(label *sharedColumn) string {
 	if !c.options.Assume || label.every((*profile).isBoolean) {
 		return ""
@@ -99,9 +101,10 @@ func (c *collection) guessPositive(label *sharedColumn) string {
 	return word
 }
 
-// givePositive sets the positive class for each file whose label contains that value. Any other
-// file must use standard boolean values that cannot be misread. For example, a file whose only
-// label value is 1 is rejected if the other files use 1 for false and 2 for true.
+// givePositive sets the label value that means true (the positive class) in the format options of
+// each file that contains this value. A file without the value must use standard booleans that
+// cannot be misread, or else givePositive returns an error. For example, if the other files use 1
+// for false and 2 for true, a file whose only label is 1 is rejected.
 func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	var theirs []string
 	c.each(label, func(e *nodeFile, p *profile) {

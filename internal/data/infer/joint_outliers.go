@@ -23,9 +23,11 @@ import (
 // instead.
 
 const (
-	valuesPerOutlier    = 100 // a column may have one outlier per this many values (at least one)
-	minValues           = 10  // minimum number of values needed to determine a column's kind
-	maxMissingWordBytes = 30  // maximum length of a missing-value marker
+	// One invalid cell (outlier) is tolerated for this many values in a column. A shorter column
+	// may still have one.
+	valuesPerOutlier    = 100
+	minValues           = 10 // minimum number of values needed to determine a column's kind
+	maxMissingWordBytes = 30 // maximum length of a missing-value marker
 )
 
 // outliers holds the few cells in one column of a file that do not match the column's kind.
@@ -36,8 +38,8 @@ type outliers struct {
 	empty  map[string]bool  // the invalid values that can be used as missing-value markers
 }
 
-// hideOutliers finds the outliers in the files and profiles the files again without them. s may be
-// nil.
+// hideOutliers finds the few cells that do not match their column's kind, such as "tbd" among
+// prices, and profiles the files again without them. The schema may be nil.
 func (c *collection) hideOutliers(files []*nodeFile, s *schemas.Schema) error {
 	c.match()
 	for _, e := range files {
@@ -75,7 +77,9 @@ func (c *collection) outliersOf(
 		e.how.Positive != "" && p.hasWord(e.how.Positive) != ""
 	names := !h.Measure && (h.Reference || h.ID || h.Item || h.Code || h.Person || h.Contact)
 	found := e.unreadable(p, schemas.Time, "a date")
-	if found == nil && !names { // an id column may mix values such as 85123A and 85123
+	// Look for non-numeric cells only if the column's name does not suggest ids. An id column may
+	// legitimately mix values such as 85123A and 85123.
+	if found == nil && !names {
 		found = e.unreadable(p, schemas.Numeric, "a number")
 	}
 	if p.hasFewValues() && (label || !names) {
@@ -95,8 +99,8 @@ func (c *collection) outliersOf(
 	return found
 }
 
-// hasFrequentWord reports whether one of the outlier values is frequent enough in some file to be a
-// real class.
+// hasFrequentWord reports whether one of the suspected typos occurs so often in some file that it
+// is probably a real class.
 func (s *outliers) hasFrequentWord(column *sharedColumn) bool {
 	for word := range s.rows {
 		if slices.ContainsFunc(column.in, func(p *profile) bool {
@@ -124,9 +128,9 @@ func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outli
 	return found
 }
 
-// misfits returns the cells of a column that the fits callback rejects. It returns nil if there are
-// none, or too many to be mistakes. More are tolerated if they are words without digits and the
-// column has many distinct values.
+// misfits returns the cells of a column that the callback rejects. It returns nil if there are
+// none, or so many that they cannot be isolated mistakes. In a column with many distinct values,
+// the limit is higher for words without digits, such as "tbd".
 func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *outliers {
 	s := &outliers{column: p.name, want: want, rows: map[string][]int{}}
 	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)
@@ -233,8 +237,8 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 	return warnings
 }
 
-// matters reports whether the outliers are invalid under the given schema, which depends on the
-// kind that the schema gives their column.
+// matters reports whether an import with the given schema would reject these cells. For example,
+// "tbd" is invalid in a numeric column but valid in a text column.
 func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
 		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
@@ -252,8 +256,8 @@ func (e *nodeFile) addMissing(words []string) {
 	}
 }
 
-// describe returns a message that locates the first outlier with one of the given values and counts
-// the rest.
+// describe returns a message about the invalid cells that hold one of the given values. The message
+// gives the file and line of the first such cell, and the number of further cells.
 func (e *nodeFile) describe(s *outliers, words []string) string {
 	more, first := -1, math.MaxInt
 	for _, word := range words {

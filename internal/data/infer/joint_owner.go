@@ -174,8 +174,10 @@ func (c *collection) nodesArePeople(s *schemas.Schema) bool {
 		return true
 	}
 	first := *c.files[0]
-	if first.columns == nil { // the file matched a given schema, so it was not profiled
-		_ = c.profileFile(&first) // if this fails, fall back to the column's name
+	// The file has no column profiles yet if it matched the caller's schema at the first attempt.
+	if first.columns == nil {
+		// If profiling fails, the code below classifies the column by its name alone.
+		_ = c.profileFile(&first)
 	}
 	if nodes, _ := first.findColumn(name); nodes != nil {
 		return nodes.aboutPeople()

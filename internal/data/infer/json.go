@@ -30,7 +30,8 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 			return f.Line, nil, err
 		}
 		d.line = f.Line
-		// Too many columns is an error of the whole file, not of this row.
+		// Having too many columns makes the whole file invalid. Any other error only makes this row
+		// invalid.
 		if err = d.object(text); errors.Is(err, parse.ErrTooWide) {
 			err = fmt.Errorf("%s:%d: %w", d.name, f.Line, err)
 		} else if err != nil {

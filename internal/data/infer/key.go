@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A single-file draft only suggests a key. If the ids restart in each export, a key would overwrite
-// the wrong rows. A joint draft sets the key, using the stricter rules of setKey.
+// A draft for a single file suggests a key but does not apply it. If the ids restart in each
+// export, a key would make later imports overwrite unrelated rows. A draft for the files of several
+// nodes does apply a key, under the stricter rules of setKey.
 
 // suggestKey returns the columns that seem to identify a row, or nil if there are none. The
 // candidates are an id, an id with a line number or item, and the customer, time and item of an

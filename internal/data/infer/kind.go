@@ -13,15 +13,20 @@ import (
 )
 
 const (
-	fewRows            = 5  // with fewer rows, uniqueness and frequencies are not meaningful
-	fewIDs             = 50 // values with digits are ids, not classes, above this many distinct ones
-	fewNumbers         = 10 // maximum number of distinct numbers that may be classes
-	minCoverage        = .7 // minimum fraction of a column's values that its categories must cover
-	maxHashedIDs       = 1_000_000
-	bucketsPerID       = 4 // hash buckets per distinct id, to keep collisions rare
-	minHashedIDs       = 1000
-	minTextWords       = 3  // minimum average number of words per value in a text column
-	rowsPerText        = 2  // in a text column, a value occurs fewer times than this on average
+	// With fewer rows than this, the uniqueness and frequencies of values are not meaningful.
+	fewRows = 5
+	// If a column's values contain digits, and more than this many are distinct, they may be ids
+	// rather than classes.
+	fewIDs       = 50
+	fewNumbers   = 10 // maximum number of distinct numbers that may be classes
+	minCoverage  = .7 // minimum fraction of a column's values that its categories must cover
+	maxHashedIDs = 1_000_000
+	bucketsPerID = 4 // hash buckets per distinct id, to keep collisions rare
+	minHashedIDs = 1000
+	minTextWords = 3 // minimum average number of words per value in a text column
+	// Free text rarely repeats: on average, each distinct value occurs in fewer than this many
+	// rows.
+	rowsPerText        = 2
 	valuesPerNonNumber = 10 // a mostly numeric column has at most 1 non-number in this many values
 )
 
@@ -67,7 +72,8 @@ var (
 	midnight     = regexp.MustCompile(`[ T]0?0:00`)
 )
 
-// handleConstant ignores a constant column, unless it holds the date of a single day's export.
+// handleConstant ignores a column that has the same value in every row. The exception is a date
+// column in a file that covers a single day.
 func (p *profile) handleConstant() {
 	const same = "the value is the same in every row"
 	switch {
@@ -213,10 +219,13 @@ func (p *profile) isConversational() bool {
 	}) >= .25
 }
 
-// asText makes the column a text column that is long enough for the n-grams of most values.
+// asText makes the column a text column. Texts are stored as a limited number of n-grams, and
+// asText sets that limit high enough for most values.
 func (p *profile) asText() {
 	const (
-		perLetter = 3 // about 1.5 n-grams per letter, for texts of up to twice the mean length
+		// A text yields about 1.5 n-grams per letter. Doubling that leaves space for texts of twice
+		// the mean length.
+		perLetter = 3
 		step      = 32
 	)
 	length := (perLetter*p.runes/p.values + step - 1) / step * step

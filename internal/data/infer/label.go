@@ -66,9 +66,9 @@ func (d *drafter) guessLabel() *profile {
 	if item := d.itemColumn(); boolean == nil && item != nil {
 		return item
 	}
-	// Prefer the last column. If there is also a boolean column, the last column wins only if it is
-	// numeric and other columns predict it, while no column predicts the boolean. The boolean is
-	// then probably a feature.
+	// The last column is the preferred label, unless the file has a boolean column. In that case,
+	// the last column is chosen only if it is numeric, another column predicts it, and no column
+	// predicts the boolean column. The boolean column is then probably a feature.
 	if end != nil && end.canBeLabel(d.rows) &&
 		(boolean == nil || end.column.Kind == schemas.Numeric && d.predictable(end) > .1 &&
 			d.predictable(boolean) < .01) {
@@ -167,8 +167,9 @@ func (p *profile) positive() string {
 	return words[1]
 }
 
-// asLabel converts the column to a kind that is valid for a label, or returns an error if there is
-// none. The positive argument reports whether a positive class is set.
+// asLabel converts the column to a kind that is valid for a label. It returns an error if the
+// column cannot be a label. The last argument is true if the format options specify which label
+// value means true.
 func (p *profile) asLabel(rows int, positive bool) error {
 	was, why := p.column, p.ignored
 	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""

@@ -16,9 +16,13 @@ import (
 // hashed.
 
 const (
-	maxInspected  = 300 // number of distinct values inspected per column
-	fewWords      = 12  // maximum number of name-like values ("Second Class") that count as classes
-	sentenceRunes = 80  // values of this mean length are free text, even if they contain addresses
+	maxInspected = 300 // number of distinct values inspected per column
+	// Values such as "Second Class" look like people's names. A column with at most this many
+	// distinct ones is assumed to hold classes.
+	fewWords = 12
+	// If a column's values have at least this many characters on average, it is treated as free
+	// text rather than personal data, even if it contains addresses.
+	sentenceRunes = 80
 )
 
 // personalValues returns the kind of personal data that the column's values clearly are, or "" if
@@ -39,8 +43,9 @@ func (p *profile) personalValues() string {
 	if 2*counts[commonest] > len(values) {
 		return commonest
 	}
-	// Use a higher threshold where false positives are likely: many places and brands contain a
-	// person's name, and many Chinese words start like a name.
+	// The column is classified as people's names if at least this fraction of its values look like
+	// names. The threshold is higher where false positives are likely: many places and brands
+	// contain a person's name, and many Chinese words start like a name.
 	enough := .3
 	if p.header.Thing() || p.unspaced > 0 {
 		enough = .65
@@ -56,7 +61,7 @@ func (p *profile) personalValue(word string) string {
 	if what := coltype.Personal(word); what != coltype.Phones || !p.header.Item {
 		return what
 	}
-	return "" // in a product column, this is a barcode
+	return "" // In a product column, a value that looks like a phone number is a barcode.
 }
 
 // namesPeople reports whether the column's name, or the prefix of its ids, suggests that it
@@ -66,8 +71,8 @@ func (p *profile) namesPeople() bool {
 		shareOf(p.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Person }) > .5
 }
 
-// aboutPeople reports whether the column, which assigns rows to nodes, seems to identify people
-// rather than shops.
+// aboutPeople reports whether the column seems to identify people rather than shops. It is called
+// for the column that assigns rows to nodes.
 func (p *profile) aboutPeople() bool {
 	return p.owner || p.header.Staff || p.namesPeople() || p.personalValues() != ""
 }
@@ -94,15 +99,15 @@ func (p *profile) mayBePersonal() bool {
 // with few distinct values counts as a class instead, unless the column's name suggests a person,
 // contact details or a transaction.
 func (p *profile) isOpaqueKey(word string) bool {
-	const often = 20 // minimum number of rows for a class
+	const often = 20 // A value must occur in at least this many rows to count as a class.
 	h := p.header
 	class := len(p.words) <= fewWords && p.words[word] >= often && !h.Person && !h.Contact &&
 		!h.Reference
 	return !class && coltype.Opaque(word)
 }
 
-// listable reports whether the schema may list word. It is for checking individual values of a
-// column that is not personal as a whole.
+// listable reports whether a value is safe to list in the schema, which means that it does not look
+// like personal data. The caller must check separately that the column as a whole is not personal.
 func (p *profile) listable(word string) bool {
 	switch {
 	case p.personalValue(word) != "", !p.header.Item && coltype.FullName(word):
@@ -110,7 +115,8 @@ func (p *profile) listable(word string) bool {
 	case p.header.Thing():
 		return true
 	}
-	// Most two-character Chinese words that start like a name are not names.
+	// Reject machine-generated ids and people's names. Values of two characters do not count as
+	// names, because most such Chinese words only happen to start like a name.
 	return !p.isOpaqueKey(word) && !(coltype.Named(word) && utf8.RuneCountInString(word) > 2)
 }
 
@@ -154,8 +160,9 @@ func (d *drafter) hidePrivateValues() {
 		}
 		p.private = map[string]bool{}
 		for word := range first {
-			// If the sample is not the whole file, a value that occurs once in it may also belong
-			// to other people in the remaining rows.
+			// A value is private if only one person has it. If the sample covers just part of the
+			// file, a single occurrence is too little evidence, because other people may have the
+			// value in the remaining rows.
 			p.private[word] = !shared[word] && (rows[word] > 1 || len(p.sample) == d.rows)
 		}
 		if !p.asCategory(d.rows) {
@@ -172,7 +179,9 @@ func (p *profile) longNumbers() bool {
 	if !p.whole || p.header.Measure {
 		return false
 	}
-	const phone, longest = 7, 10 // in digits; longer numbers are counted as 10 digits long
+	// A phone number has at least 7 digits. All numbers with 10 or more digits are counted as
+	// having the same length.
+	const phone, longest = 7, 10
 	numbers, lengths := sortedNumbers(p.sampled(schemas.Numeric)), [longest + 1]int{}
 	for _, x := range numbers {
 		if x > 0 && math.Mod(x, 100) != 0 {

@@ -35,49 +35,54 @@ type profile struct {
 	line     *int               // line number of the current row
 
 	values int // number of non-missing values
-	// nullWords is the number of values that are markers such as NA. They are counted in the values
-	// field, but are treated as missing unless the column is a category.
-	nullWords      int
-	words          map[string]int // frequency of each value; nil once a limit is exceeded
-	bytesLeft      int            // remaining memory budget for the words map
-	unique         bool           // whether the words map has seen no duplicate
-	runes          int            // number of characters in all values
-	blanks         int            // number of spaces in all values
-	unspaced       int            // number of characters from scripts written without spaces
-	digits         int            // number of values with a digit
-	runs           int            // number of values equal to the previous value
-	previous       string         // the previous value
-	long           bool           // whether a value exceeds maxCategoryBytes
-	clock          bool           // whether a value is a time of day without a date
-	bare           bool           // whether all numbers have only digits and a decimal point
-	last           float64        // the previous number
-	low            float64        // the smallest number
-	high           float64        // the largest number
-	whole          bool           // whether all numbers are integers
-	rising         bool           // whether the numbers are strictly increasing
-	falls          bool           // whether any number is smaller than the previous number
-	nonNumbers     int            // number of values that are not numbers, up to maxNonNumbers
-	firstNonNumber string         // the first value that is not a number
-	length         int            // largest number of ids in a sequence
-	topID          float64        // largest id in any sequence
+	// nullWords is the number of cells that hold a missing-value marker such as NA. The count in
+	// the values field includes these cells. They are treated as missing unless the column is a
+	// category.
+	nullWords int
+	// words maps each distinct value to its number of occurrences. It is nil once the values exceed
+	// a size limit.
+	words          map[string]int
+	bytesLeft      int     // remaining memory budget for the words map
+	unique         bool    // whether no value has been seen twice so far
+	runes          int     // number of characters in all values
+	blanks         int     // number of spaces in all values
+	unspaced       int     // number of characters from scripts written without spaces
+	digits         int     // number of values with a digit
+	runs           int     // number of values equal to the previous value
+	previous       string  // the previous value
+	long           bool    // whether a value exceeds maxCategoryBytes
+	clock          bool    // whether a value is a time of day without a date
+	bare           bool    // whether all numbers have only digits and a decimal point
+	last           float64 // the previous number
+	low            float64 // the smallest number
+	high           float64 // the largest number
+	whole          bool    // whether all numbers are integers
+	rising         bool    // whether the numbers are strictly increasing
+	falls          bool    // whether any number is smaller than the previous number
+	nonNumbers     int     // number of values that are not numbers, up to maxNonNumbers
+	firstNonNumber string  // the first value that is not a number
+	length         int     // largest number of ids in a sequence
+	topID          float64 // largest id in any sequence
 
 	numbers, booleans, lists bool   // whether JSON values of these types occurred
 	rounded                  bool   // whether a JSON number may have lost digits
 	unusable                 string // why the column cannot be read; empty if it can
 
-	column     schemas.Column  // the inferred column definition
-	note       string          // a note for the user to review
-	ignored    string          // why the column is ignored; empty if it is not
-	optional   bool            // whether the user could include the ignored column
-	oneDay     bool            // whether the column is the constant date of a daily export
-	personal   string          // the kind of personal data in the column, if any
-	private    map[string]bool // values that occur for only one person
-	withheld   bool            // whether values were omitted because they look personal
-	namesNodes bool            // whether the column assigns rows to nodes
-	owner      bool            // whether the caller named this column as the owner column
+	column   schemas.Column  // the inferred column definition
+	note     string          // a note for the user to review
+	ignored  string          // why the column is ignored; empty if it is not
+	optional bool            // whether the user could include the ignored column
+	oneDay   bool            // whether the column is the constant date of a daily export
+	personal string          // the kind of personal data in the column, if any
+	private  map[string]bool // values that occur for only one person
+	// withheld is true if values were omitted from the categories because they look personal.
+	withheld   bool
+	namesNodes bool // whether the column assigns rows to nodes
+	owner      bool // whether the caller named this column as the owner column
 
-	// These fields are used in a joint draft. The recorded field holds all values of the column in
-	// one file, and the row field points to the index of the current row.
+	// These fields are used only when one schema is inferred from the files of several nodes. The
+	// recorded field holds all values of the column in one file, and the row field points to the
+	// index of the current row.
 	recorded *valueLog
 	row      *int
 	// These fields are set only in a profile that combines several files. If the column holds
@@ -87,7 +92,8 @@ type profile struct {
 	serials    bool
 }
 
-// candidate is a kind that a column may have.
+// candidate tracks whether a column's values can be parsed as one particular kind, such as numeric
+// or time.
 type candidate struct {
 	schema    *schemas.Schema
 	rejected  bool  // whether any value failed to parse as this kind
@@ -98,8 +104,9 @@ const (
 	maxWordBytesTotal = 32 << 20 // memory limit for the distinct values of all columns
 	// maxWordBytes is the memory limit for the distinct values of one column. A schema file that
 	// lists values of this total size is still small enough to be read.
-	maxWordBytes     = 2 << 20
-	wordOverhead     = 16    // bytes charged per distinct value, in addition to its text
+	maxWordBytes = 2 << 20
+	// wordOverhead is the estimated memory use in bytes of a distinct value, apart from its text.
+	wordOverhead     = 16
 	maxCategoryBytes = 200   // maximum length of a category
 	maxNumber        = 1e100 // larger numbers are treated as text
 	maxNonNumbers    = 1000  // counting of non-numeric values stops here
@@ -217,7 +224,7 @@ func (p *profile) try(t *candidate, text string) {
 		t.ambiguity = cmp.Or(t.ambiguity, err)
 	case err != nil:
 		t.rejected = true
-	case math.IsNaN(into[0]): // a missing-value marker
+	case math.IsNaN(into[0]): // The value is a missing-value marker, which is valid for every kind.
 	// "ja" is also a language code, so a column of German ja/nein is not inferred as boolean. Only a
 	// joint draft of several files converts these words to true and false (see normalizer).
 	case c.Kind == schemas.Boolean:

@@ -14,8 +14,12 @@ import (
 
 const (
 	historyLength = 20
-	minItems      = 10 // fewer distinct values are classes, not items
-	narrowLog     = 5  // a file with more columns is a log only if their names suggest it
+	// A column needs at least this many distinct values to identify items or customers. With fewer,
+	// it holds classes.
+	minItems = 10
+	// A file with more than this many columns is treated as an interaction log only if the item and
+	// customer columns are recognisable as such.
+	narrowLog = 5
 )
 
 // repeats reports whether the column could identify customers or items: it has many distinct
@@ -62,7 +66,9 @@ func (d *drafter) itemColumn() *profile {
 		switch {
 		case len(others) == 1:
 			named = others
-		// Consecutive rows repeat the same customer more often than the same item.
+		// Neither of the two columns is named like an item. Consecutive rows repeat the same
+		// customer more often than the same item, so the column with far fewer repeats holds the
+		// items.
 		case len(others) == 2 && others[0].runs > 2*others[1].runs+d.rows/10:
 			named = others[1:]
 		case len(others) == 2 && others[1].runs > 2*others[0].runs+d.rows/10:
@@ -106,9 +112,9 @@ func (d *drafter) customerColumn(item *profile) *profile {
 	return found[0]
 }
 
-// orderColumn returns the column that orders an interaction log in time: a date, a numeric column
-// with a time-like name or, in a file with few columns, non-decreasing order numbers. It returns
-// nil if there is none.
+// orderColumn returns the column that puts the rows of an interaction log in chronological order,
+// or nil if there is none. It prefers a date column, then a numeric column whose name suggests a
+// time. In a file with few columns, it also accepts order numbers that never decrease.
 func (d *drafter) orderColumn(item *profile) *profile {
 	if p := d.timeColumn(); p != nil && !p.clock {
 		return p

@@ -35,7 +35,9 @@ func (d *drafter) sampleRow() {
 		s.slot = -1
 	}
 	for _, p := range d.columns {
-		if len(p.sample) > limit { // the limit shrinks when JSON objects add columns
+		// The sample may have to shrink. Its row limit depends on the number of columns, which
+		// grows when a JSON object has a new key.
+		if len(p.sample) > limit {
 			p.resize(limit)
 		}
 		if s.slot >= 0 && s.slot < len(p.sample) {

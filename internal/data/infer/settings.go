@@ -27,8 +27,8 @@ func (s *dateOrders) add(text string) {
 	}
 }
 
-// settings returns the format options implied by the file's values, and reports whether any of them
-// changed.
+// settings returns the format options that the file's values imply. It also reports whether they
+// differ from the options with which the file was read.
 func (d *drafter) settings() (readers.CSV, bool) {
 	var numbers parse.NumberCounts
 	var dates dateOrders
@@ -74,8 +74,8 @@ var gapWords = []string{"?", "-", "--", "—", ".", "unknown", "missing", "n.a."
 
 func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(word)) }
 
-// missingWords returns the gapWords that prevent a column from being numeric, as a comma-separated
-// list for readers.CSV.Missing.
+// missingWords finds markers such as "?" or "unknown" in columns that are otherwise numeric. It
+// returns them as a comma-separated list for readers.CSV.Missing.
 func (d *drafter) missingWords() string {
 	var all []string
 	for _, p := range d.columns {

@@ -8,9 +8,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ToShare returns a version of a table's schema that is suitable for sharing. It keeps a category
-// or listed id in two cases: if it is in the schema that a user configured (the set argument), or
-// if it is frequent and does not look personal, as in a draft. The label keeps its rare classes.
+// ToShare returns a version of a table's schema that is safe to share, without the categories and
+// listed ids that might identify a person. A value is kept if it is in the schema that a user
+// configured (the second argument). It is also kept if it is frequent and does not look personal.
+// The label keeps its rare classes.
 //
 // The rows function must call its callback for every row of the table. It is called at most once.
 // The result never contains the placeholders of removed values, even if the configured schema is
@@ -73,12 +74,12 @@ func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
 // tally counts, for each value that a column lists, how many rows and how many row owners have it.
 type tally struct {
 	column, place int
-	first         float64 // the number that encodes the first listed value
+	first         float64 // the number that a row stores for the column's first category or id
 	words         []wordTally
 }
 
 type wordTally struct {
-	set    bool // whether a user configured the value
+	set    bool // whether the value is listed in the schema that a user configured
 	rows   int
 	owner  float64 // the first row owner seen with the value
 	owners int     // number of distinct row owners, capped at 2
@@ -128,9 +129,9 @@ func (t *tally) observe(row schemas.Row, owner int) {
 	}
 }
 
-// listable returns the column's listed values that may be shared. minRows is the minimum number of
-// rows per value. The first value is always kept: a list cannot be empty, and that value was
-// configured when the column was created.
+// listable returns those categories or ids of the column that are safe to share. minRows is the
+// number of rows in which a value must occur. The first value is always kept, because the list
+// cannot be empty and a user configured that value when the column was created.
 func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
 	p := &profile{header: coltype.Of(c.Name), words: map[string]int{}}
 	for i, word := range c.Categories {

@@ -12,9 +12,10 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// setZone sets the time zone of the draft's time column. If the zone is unknown, it chooses one
-// that preserves the hours as written in the file, and adds a note. Without a zone, the same
-// instant would give different hours depending on how it is written.
+// setZone sets the time zone of the draft's time column. Without a zone, features such as the hour
+// would depend on the UTC offset with which an instant is written. If the file's zone is unknown,
+// setZone chooses one that preserves the hours as written in the file, and adds a note for the
+// user.
 func (d *drafter) setZone(out *Draft) {
 	columns := out.Schema.Columns
 	at := slices.IndexFunc(columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })

@@ -20,7 +20,9 @@ func (d *drafter) validateFile(out *Draft) error {
 		suggested := p.name == out.Owner || slices.Contains(out.Key, p.name)
 		for _, one := range found {
 			one.Column = p.name
-			if one.Kind == validate.Units && d.how.SkipBad > 0 { // the import skips such rows
+			// If invalid rows may be skipped, an import skips the rows with a mismatched unit, so
+			// lower the warning's severity.
+			if one.Kind == validate.Units && d.how.SkipBad > 0 {
 				one.Level = validate.Possible
 			}
 			switch {

@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Column is like ColumnOf with default format options.
+// Column reads a single column of a file with the default format options. See ColumnOf.
 func (f Format) Column(
 	r io.Reader, name string, s *schemas.Schema, column string,
 	each func(line int, text string) error,
@@ -16,10 +16,10 @@ func (f Format) Column(
 	return f.ColumnOf(r, name, s, CSV{}, column, each)
 }
 
-// ColumnOf reads a single column of a file. For every row, it calls each with the row's first line
-// number and the column's text, which is empty for a missing value. The column may be in the schema
-// or in the schema's Ignore list. ColumnOf is meant for columns that are not features, such as the
-// column that identifies the row owner. Other columns are not validated.
+// ColumnOf reads a single column of a file. For every row, it passes the callback the row's first
+// line number and the column's text, which is empty for a missing value. The column may be in the
+// schema or in the schema's Ignore list. ColumnOf is meant for columns that are not features, such
+// as the column that identifies the row owner. Other columns are not validated.
 func (f Format) ColumnOf(
 	r io.Reader, name string, s *schemas.Schema, how CSV, column string,
 	each func(line int, text string) error,

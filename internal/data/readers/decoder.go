@@ -14,7 +14,8 @@ func (decoder) Detects(head []byte) bool { return parquet.Is(head) || xlsx.Is(he
 
 func (decoder) Open(file grid.File, o parse.DecodeOptions) (*parse.TypedFile, error) {
 	head := make([]byte, 8)
-	_, _ = file.ReadAt(head, 0) // these bytes have already been read successfully
+	// This read cannot fail, because the same bytes were already read to detect the format.
+	_, _ = file.ReadAt(head, 0)
 	if xlsx.Is(head) {
 		return openWorkbook(file, o)
 	}

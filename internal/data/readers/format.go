@@ -50,8 +50,8 @@ func (f Format) Detect(r io.Reader) (Format, io.Reader) {
 	return FormatCSV, r
 }
 
-// Read calls each for every row of a file in format f. If f is empty, the format is detected. how
-// holds the format options; see CSV.
+// Read reads a file in format f and passes every row to the callback. If f is empty, the format is
+// detected. The CSV argument holds the format options.
 func (f Format) Read(
 	r io.Reader, name string, s *schemas.Schema, how CSV,
 	each func(line int, row schemas.Row) error,

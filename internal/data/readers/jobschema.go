@@ -25,7 +25,9 @@ func (f Format) readForJob(
 	terms, left := schemas.Confining(job), 0
 	skipped, err := f.read(r, name, table, p, func(line int, row schemas.Row) error {
 		confined := make(schemas.Row, len(row))
-		if !terms.Into(confined, row) && !p.Unlabelled { // prediction needs an output for every row
+		// Skip the row if its label or a required value is not in the job's schema. Unlabelled
+		// input is never skipped, because prediction needs an output for every row.
+		if !terms.Into(confined, row) && !p.Unlabelled {
 			left++
 			return nil
 		}
@@ -37,8 +39,9 @@ func (f Format) readForJob(
 	return skipped, err
 }
 
-// unknownValuesWarning returns a warning that explains how values missing from a job's schema were
-// handled, or "" if there were none. The left argument is the number of skipped rows.
+// unknownValuesWarning returns a warning that explains how the file's values were handled if the
+// job's schema does not cover them. It returns "" if there were no such values. The last argument
+// is the number of rows that were skipped because of them.
 func unknownValuesWarning(grown growth.Grown, left int) (text string) {
 	var columns []string
 	for _, c := range grown {

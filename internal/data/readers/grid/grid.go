@@ -14,9 +14,10 @@ import (
 type Cell struct {
 	Text   string
 	Number bool // true for a typed number, whose Text always uses a decimal point
-	// LostAt and Shows help to detect long numbers that were rounded by the program that wrote the
-	// file. If that program's precision is at most LostAt, this number has lost its last digits.
-	// Shows is the minimum precision that the program must have had to write this number.
+	// LostAt and Shows help to detect long numbers, such as ids, that were rounded by the program
+	// that wrote the file. This number has lost its last digits if that program keeps no more
+	// digits than LostAt. Shows is a lower bound on the program's precision, based on the digits
+	// that this number has.
 	LostAt, Shows Precision
 	Formula       Formula
 }
@@ -37,9 +38,11 @@ type Formula uint8
 
 // Kinds of Formula.
 const (
-	Calculated  Formula = iota + 1
-	NoResult            // no result was saved, so the cell is empty
-	Placeholder         // the result is 0, and the workbook requests recalculation on opening
+	Calculated Formula = iota + 1
+	NoResult           // the workbook stores no result for the formula, so the cell is empty
+	// The stored result is 0, and the workbook requests recalculation when it is opened. The
+	// formula has probably never been calculated.
+	Placeholder
 )
 
 // Column describes a column of a Parquet file. Callers may set Skip before reading the first row.

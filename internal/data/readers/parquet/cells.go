@@ -80,7 +80,8 @@ func logical(e *format.SchemaElement) format.LogicalTypeValue {
 	return nil
 }
 
-// counts is like cellsOf for logical types that are stored as integers.
+// counts returns the function that converts values to text cells for a Parquet logical type that is
+// stored as an integer: integers, dates, times and timestamps. It returns nil for other types.
 func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(value) grid.Cell {
 	switch l := l.(type) {
 	case *format.IntType:
@@ -102,7 +103,9 @@ func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(
 		if l.IsAdjustedToUTC {
 			return times(l.Unit, time.RFC3339Nano, zone)
 		}
-		return times(l.Unit, withoutZone, time.UTC) // a local time; the caller applies the time zone
+		// The timestamp is a local time, so format it without a zone. The caller applies the time
+		// zone when it parses the text.
+		return times(l.Unit, withoutZone, time.UTC)
 	}
 	return nil
 }
@@ -119,7 +122,8 @@ func times(unit format.TimeUnit, form string, zone *time.Location) func(value) g
 	}
 }
 
-// stored is like cellsOf for values without a logical type.
+// stored returns the function that converts values of the physical Parquet type t to text cells. It
+// is used when no logical type changes their meaning.
 func stored(t format.Type, zone *time.Location) func(value) grid.Cell {
 	switch t {
 	case format.Boolean:
@@ -141,7 +145,9 @@ func stored(t format.Type, zone *time.Location) func(value) grid.Cell {
 			const julian1970 = 2440588
 			day := int64(binary.LittleEndian.Uint32(v.b[8:])) - julian1970
 			at := time.Unix(day*secondsADay, int64(binary.LittleEndian.Uint64(v.b)))
-			if zone == time.UTC { // INT96 has no time zone, and some programs store local time
+			// INT96 timestamps have no time zone, and some programs store local time in them.
+			// Unless a zone other than UTC was selected, format the time without a zone.
+			if zone == time.UTC {
 				return text(at.UTC().Format(withoutZone))
 			}
 			return text(at.In(zone).Format(time.RFC3339Nano))
@@ -167,9 +173,11 @@ func uuid(v value) grid.Cell {
 func decimal(v value, whole bool, scale int) grid.Cell {
 	x := big.NewInt(v.n)
 	if len(v.b) > 64 {
-		return text("a decimal of more than 64 bytes") // deliberately not parseable as a number
+		// The value is too long to format. Return a text that is not a number, so that a numeric
+		// column rejects it.
+		return text("a decimal of more than 64 bytes")
 	}
-	if !whole { // big-endian two's complement
+	if !whole { // A decimal that is stored as bytes is a big-endian two's complement integer.
 		x.SetBytes(v.b)
 		if len(v.b) > 0 && v.b[0] >= 0x80 {
 			x.Sub(x, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v.b))))

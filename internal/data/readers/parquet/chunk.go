@@ -14,7 +14,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// chunk reads one column of a row group. It counts entries, where an entry is either a value or a
+// chunk reads one column of a Parquet row group. In its fields, an entry means either a value or a
 // null.
 type chunk struct {
 	r     *reader
@@ -25,8 +25,8 @@ type chunk struct {
 
 	page    []byte
 	entries int  // number of entries left in the current page
-	lists   runs // repetition levels; 0 starts a new row
-	defined runs // definition levels
+	lists   runs // Parquet repetition levels; an entry with level 0 starts a new row
+	defined runs // Parquet definition levels, which distinguish values from nulls
 	values  values
 
 	dictionary []byte   // the decompressed dictionary page

@@ -87,7 +87,8 @@ func gunzip(packed, page []byte) (int, error) {
 		return 0, err
 	}
 	n, err := io.ReadFull(z, page)
-	// reading to EOF verifies the checksum
+	// Read past the end of the page, because the decompressor verifies the checksum only when it
+	// reaches EOF.
 	if more, end := z.Read(make([]byte, 1)); more > 0 || !errors.Is(end, io.EOF) {
 		return 0, grid.ErrDamaged
 	}
@@ -95,7 +96,9 @@ func gunzip(packed, page []byte) (int, error) {
 }
 
 func (r *reader) unzstd(packed, page []byte) (n int, err error) {
-	if r.zstd == nil { // a decoder without a stream starts no goroutine and needs no Close
+	// Create the decoder on first use. It has no input stream, so it starts no goroutine and never
+	// needs to be closed.
+	if r.zstd == nil {
 		r.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1),
 			zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
@@ -103,6 +106,6 @@ func (r *reader) unzstd(packed, page []byte) (n int, err error) {
 		}
 	}
 	out, err := r.zstd.DecodeAll(packed, page[:0:len(page)])
-	copy(page, out) // the decoder may have reallocated the buffer
+	copy(page, out) // DecodeAll may have written to a newly allocated buffer rather than to page.
 	return len(out), err
 }

@@ -25,7 +25,8 @@ func (f *field) values(encoding format.Encoding, page []byte, entries int) (valu
 	case encoding == format.Plain:
 		return f.plain(page), nil
 	case encoding == format.RLE && t == format.Boolean:
-		all, _, _ := levels(page, 1, encoding) // any error resurfaces when the first value is read
+		// The error can be ignored, because reading the first value then fails too.
+		all, _, _ := levels(page, 1, encoding)
 		return func() (value, error) {
 			bit, err := all.next()
 			return value{n: int64(bit)}, err
@@ -173,7 +174,9 @@ func (r *runs) nextRun() error {
 		return grid.ErrDamaged
 	}
 	rest, count := r.src[n:], int64(head>>1)
-	if head&1 == 1 { // bit-packed groups of eight; some writers truncate the last group
+	// An odd header starts a bit-packed run, which consists of groups of eight values. Some writers
+	// truncate the last group.
+	if head&1 == 1 {
 		end := min(count*int64(r.width), int64(len(rest)))
 		r.left, r.same = 8*count, 0
 		r.packed, r.src = packed{src: rest[:end], width: r.width}, rest[end:]

@@ -42,15 +42,15 @@ type Folder struct {
 	*io.SectionReader
 	dir       string
 	entries   []entry
-	seen      []fs.FileInfo // each part's file info at the time of listing
+	seen      []fs.FileInfo // the file info of each Parquet file when the directory was listed
 	ends      []int64       // the end offset of each part in the virtual file
 	tail      []byte
 	otherFile string // the first non-Parquet file, which might contain rows
-	done      bool   // true if a _SUCCESS marker was found
-	empty     string // name of the first zero-length part
+	done      bool   // true if the directory has a _SUCCESS file, which marks a finished export
+	empty     string // name of the first Parquet file of zero length
 
-	file *os.File // the most recently read part
-	open int      // index of the part that is open in the file field
+	file *os.File // the Parquet file that was read most recently
+	open int      // index in entries of the Parquet file that is open
 }
 
 // OpenFolder lists the Parquet files in dir and its subdirectories. Like Spark and pyarrow, it
@@ -132,12 +132,14 @@ func (f *Folder) add(name string) error {
 	return nil
 }
 
-// begins reports whether a file starts with Parquet's magic number. This identifies Hive's parts,
-// which have no file extension.
+// begins reports whether a file starts with Parquet's magic number. This is needed to recognise the
+// Parquet files that Hive writes, which have no file extension.
 func begins(name string) bool {
 	file, err := os.Open(name)
 	if err != nil {
-		return true // the error is reported later, when the file is read
+		// Treat a file that cannot be opened as Parquet, so that the error is reported when the
+		// file is read.
+		return true
 	}
 	defer file.Close()
 	head := make([]byte, 8)
@@ -150,9 +152,9 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// checkLog rejects a directory in a table format, such as Delta or Iceberg, whose transaction log
-// determines which files are current. The other files hold rows that were deleted, replaced or
-// never committed.
+// checkLog rejects a directory that is in a table format such as Delta or Iceberg. In these
+// formats, a transaction log determines which files are current. Reading all files would include
+// rows that were deleted, replaced or never committed.
 func checkLog(dir string) error {
 	metadata, _ := fs.Glob(os.DirFS(dir), "metadata/*.metadata.json*")
 	var kind string
@@ -215,7 +217,8 @@ func (f joined) ReadAt(b []byte, at int64) (n int, err error) {
 func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 	name := f.entries[i].Name
 	if f.file == nil || f.open != i {
-		_ = f.Close() // the file was opened read-only
+		// The previous file was opened read-only, so an error from closing it loses no data.
+		_ = f.Close()
 		if f.file, err = os.Open(filepath.Join(f.dir, name)); err != nil {
 			return 0, err
 		}
@@ -225,8 +228,8 @@ func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 	if err == nil && at+int64(n) < f.entries[i].Size {
 		return n, nil
 	}
-	// Check that the file has not changed. This is done when its last bytes are read, which happens
-	// either first or last.
+	// This read reached the end of the file or failed. Check that the file has not changed since
+	// the directory was listed. The end of a file is read either first or last.
 	now, gone := f.file.Stat()
 	if gone != nil || now.Size() != f.seen[i].Size() || !now.ModTime().Equal(f.seen[i].ModTime()) ||
 		errors.Is(err, io.EOF) {

@@ -65,7 +65,9 @@ func (r *reader) decode(at int64, into any) (length int64, err error) {
 	r.headers.Reset(rest)
 	in := &bounded{new(thrift.CompactProtocol).NewReader(r.headers), r, rest.Size(), []int32{1}}
 	if err := thrift.NewDecoder(in).Decode(into); errors.Is(err, errMemory) {
-		return 0, r.take(r.memory + 1) // recreate the error without the field path that the decoder adds
+		// The memory budget is exhausted, but the decoder has added a field path to that error.
+		// Request more than the remaining budget to get the same error without the path.
+		return 0, r.take(r.memory + 1)
 	} else if err != nil {
 		return 0, grid.ErrDamaged
 	}
@@ -85,8 +87,8 @@ type bounded struct {
 	structs []int32 // number of unfinished structs at each open nesting level
 }
 
-// thriftReader lets bounded embed thrift.Reader. Under its own name, the embedded field would hide
-// the interface's Reader method.
+// thriftReader is an alias that lets the bounded struct embed thrift.Reader under another field
+// name. A field named Reader would hide the interface's Reader method.
 type thriftReader = thrift.Reader
 
 func (b *bounded) ReadField() (thrift.Field, error) {
@@ -106,7 +108,9 @@ func (b *bounded) ReadField() (thrift.Field, error) {
 }
 
 func (b *bounded) ReadList() (thrift.List, error) {
-	const element = 128 // size in bytes of the largest struct that occurs in a list
+	// Each struct in a list is charged this many bytes against the memory budget. This is the size
+	// of the largest such struct.
+	const element = 128
 	l, err := b.thriftReader.ReadList()
 	switch {
 	case err != nil, l.Size == 0:

@@ -76,8 +76,8 @@ func open(file grid.File, show Zones) (_ *reader, err error) {
 	return r, r.checkClaims()
 }
 
-// checkClaims rejects a file whose own metadata shows that it would exceed the decompression limit.
-// Each value counts as two bytes, its minimum size in CSV.
+// checkClaims rejects a file if the sizes that its metadata declares exceed the decompression
+// limit. Each value is counted as two bytes, which is its minimum size in CSV.
 func (r *reader) checkClaims() error {
 	pages, values, cells, rows := r.file.Allowance, r.file.Allowance/2, r.file.Allowance/2, int64(0)
 	for _, g := range r.footer.Groups {
@@ -186,7 +186,9 @@ func readAt(file grid.File, b []byte, at int64) error {
 		return grid.ErrDamaged
 	}
 	if n, err := file.ReadAt(b, at); n < len(b) {
-		return fmt.Errorf("%w: %v", grid.ErrDamaged, err) // %v, so that the error does not match io.EOF
+		// The cause is formatted with %v rather than wrapped, so that callers cannot mistake the
+		// error for io.EOF.
+		return fmt.Errorf("%w: %v", grid.ErrDamaged, err)
 	}
 	return nil
 }

@@ -45,8 +45,9 @@ type part struct {
 	columns []int // maps each of the part's columns to an index in Table.Columns
 }
 
-// OpenTable reads the metadata of all Parquet files (parts). The callback (same) normalises column
-// names. Columns of different parts are merged if their normalised names are equal.
+// OpenTable reads the metadata of a Parquet file, or of all files in a Folder. The callback
+// normalises column names. Columns of different files are merged if their normalised names are
+// equal.
 func OpenTable(file grid.File, zones Zones, same func(name string) string) (_ *Table, err error) {
 	defer grid.Contain(&err)
 	t := &Table{file: file, zones: zones, same: same,
@@ -118,7 +119,9 @@ func (t *Table) describe() error {
 			return err
 		}
 		if n := len(filled); n > 0 && slices.Equal(p.columns, filled[n-1].columns) {
-			p.columns = filled[n-1].columns // share the slice to save memory
+			// This file has the same columns as the previous one, so share the slice to save
+			// memory.
+			p.columns = filled[n-1].columns
 		}
 		filled = append(filled, p)
 	}
@@ -265,7 +268,8 @@ func (t *Table) nextPart() (err error) {
 	}
 	own, fixed := p.withPartitions(r.Columns)
 	if len(own) != len(p.columns) {
-		return p.wrapError(grid.ErrDamaged) // the part has changed since OpenTable read its metadata
+		// The number of columns differs, so the file has changed since OpenTable read its metadata.
+		return p.wrapError(grid.ErrDamaged)
 	}
 	clear(t.cells)
 	for i, k := range p.columns {

@@ -12,9 +12,13 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// Zones selects the time zone in which timestamps are formatted. The In field takes precedence,
-// followed by the zone in the pandas metadata. Next comes the zone in the Arrow schema, if the
-// Arrow field is true. The default is UTC.
+// Zones selects the time zone in which Parquet timestamps are formatted. The first of these that is
+// available is used:
+//
+//   - the In field;
+//   - the zone in the file's pandas metadata;
+//   - the zone in the file's Arrow schema, if the Arrow field is true;
+//   - UTC.
 type Zones struct {
 	In    *time.Location
 	Arrow bool
@@ -76,8 +80,9 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 		longestZone                     = 64
 	)
 	decoded, _ := base64.StdEncoding.DecodeString(note)
-	b, root := flatBuffer(decoded), int64(4) // the root offset follows the 4-byte length
-	// since Arrow 0.15, a continuation marker precedes the length
+	// The message starts with its 4-byte length, which is followed by the offset of the root table.
+	b, root := flatBuffer(decoded), int64(4)
+	// Since Arrow 0.15, the message has a 4-byte continuation marker before its length.
 	if b.number(0, 4) == 1<<32-1 {
 		root = 8
 	}
@@ -96,8 +101,9 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 	}
 }
 
-// flatBuffer reads a FlatBuffers message by offset. The offset of an absent field is the constant
-// nowhere, and reads outside the buffer return zero or empty values.
+// flatBuffer reads a FlatBuffers message by offset. Reads outside the buffer return zero or empty
+// values. An absent field has a negative offset (the constant named nowhere), so reading it returns
+// such a value too.
 type flatBuffer []byte
 
 const nowhere = -1 << 40

@@ -13,7 +13,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// ReadTableColumn calls each with the text of one column in every row of a table.
+// ReadTableColumn reads one column of a CSV file, Parquet file or workbook. It passes the column's
+// text in every row to the callback.
 func (p Parser) ReadTableColumn(
 	r io.Reader, name string, s *schemas.Schema, column string,
 	each func(line int, text string) error,
@@ -34,7 +35,9 @@ func (p Parser) ReadTableColumn(
 			return nil
 		}
 		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) && p.SkipBad > 0 {
-			continue // this invalid row is counted when the full rows are read
+			// Skip the invalid row without counting it. It is counted in the separate pass that
+			// reads all columns.
+			continue
 		}
 		if err != nil {
 			return err
@@ -70,7 +73,8 @@ func memberText(object map[string]any, names []string) (text string) {
 	return text
 }
 
-// ReadJSONColumn is like ReadTableColumn for JSON files.
+// ReadJSONColumn reads one column of a JSON file. It passes the column's text in every object to
+// the callback.
 func (p Parser) ReadJSONColumn(
 	r io.Reader, name string, s *schemas.Schema, column string,
 	each func(line int, text string) error,

@@ -69,8 +69,8 @@ type Config struct {
 	// Room, if not nil, limits the memory and temporary disk space used to read Parquet files,
 	// workbooks and images.
 	Room *grid.Room `json:"-"`
-	// Zoneless, if not nil, is set before each row is delivered. It is true if the time zone of the
-	// row's time is not known for certain.
+	// Zoneless, if not nil, points to a flag that the parser sets before it delivers each row. The
+	// flag is true if the time zone of that row's time is not known for certain.
 	Zoneless *bool `json:"-"`
 	// Place, if not nil, is set when the input is a directory of Parquet files, whose lines are
 	// numbered consecutively across files. The function maps such a line number to the file's name
@@ -86,9 +86,9 @@ type Config struct {
 	// Bad, if not nil, receives every invalid row with all of its errors. The file is then read to
 	// the end before it is rejected for having too many invalid rows.
 	Bad validate.BadRows `json:"-"`
-	// Growth collects the values that the schema lacks, if the schema sets Grow. It must have been
-	// created from that schema, and rows then conform to the Growth's extended schema. If Growth is
-	// nil, rows with such values are invalid.
+	// Growth collects the new values, such as new categories, that the file adds to a schema that
+	// sets Grow. It must have been created from that schema. The delivered rows then conform to the
+	// Growth's extended schema. If Growth is nil, rows with new values are invalid.
 	Growth *growth.Growth `json:"-"`
 
 	images fs.FS // contains the image files that rows refer to by path; may be nil

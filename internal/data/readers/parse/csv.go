@@ -12,7 +12,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// ReadTable calls each for every row of a CSV file, a Parquet file or a workbook.
+// ReadTable passes every row of a CSV file, a Parquet file or a workbook to the callback.
 func (p Parser) ReadTable(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -94,7 +94,9 @@ func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 	for _, k := range f.absent {
 		if f.schema.Columns[k].Of == "" {
 			f.checker.Absent(k)
-			_ = f.setText(row, k, "") // cannot fail, because the column is optional
+			// Treat the absent column as an empty field. This cannot fail, because only optional
+			// columns may be absent.
+			_ = f.setText(row, k, "")
 		}
 	}
 	for i, text := range texts {

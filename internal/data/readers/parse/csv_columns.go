@@ -91,10 +91,10 @@ func duplicateError(first, second string) error {
 		schemas.Quoted(first), schemas.Quoted(second))
 }
 
-// checkColumns checks whether a file's set of columns is acceptable for the schema. The has
-// argument marks the schema columns that the file contains, and the unknown argument lists the
-// file's other columns. The header may be nil. It returns the indexes of the schema columns that
-// the file's rows lack.
+// checkColumns checks whether a file's set of columns is acceptable for the schema, and returns the
+// indexes of the schema columns that the file lacks. has[k] is true if the file contains schema
+// column k. The second argument names the file's columns that are not in the schema. The header may
+// be nil.
 func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, config := f.schema, &f.fields.config
 	if config.scoring != nil {
@@ -110,7 +110,8 @@ func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []
 		return nil, fmt.Errorf("%w; no line contains any of the schema's column names; check that the "+
 			"file has a header",
 			validate.UnknownColumnsError(s, unknown))
-	// possibly a renamed column, which must not be dropped silently
+	// The file has an unknown column and also lacks a schema column. The column may have been
+	// renamed, so return an error rather than silently drop its values.
 	case len(unknown) > 0 && len(absent) > 0:
 		return nil, validate.RenamedColumnsError(s, absent, unknown, header)
 	case needed >= 0:

@@ -69,7 +69,9 @@ func (f *tableReader) sniff() {
 		}
 	})
 	fields.chooseNumberForm(separatorName(t.Separator), first)
-	if t.typed != nil { // typed numbers have already been converted to the saved number format
+	// The input is a workbook or a Parquet file. Its numeric cells have already been converted to
+	// the number format of earlier imports, so that format needs no confirmation.
+	if t.typed != nil {
 		fields.decimals.unconfirmed = false
 		f.applyFormToTexts(t.typed)
 	}

@@ -15,7 +15,7 @@ type lazyDecoder struct {
 	in     *bufio.Reader
 	usual  string
 	sample *EncodingSample // collects evidence of the encoding from the underlying reader
-	rest   io.Reader       // nil until the encoding is chosen
+	rest   io.Reader       // reads the remaining text; nil until the encoding is chosen
 }
 
 func newLazyDecoder(seen *EncodingSample, usual string) *lazyDecoder {
@@ -45,11 +45,14 @@ func (t *lazyDecoder) Read(b []byte) (int, error) {
 
 // nextLines returns the upcoming lines that contain non-ASCII bytes, without consuming them.
 func (t *lazyDecoder) nextLines() []byte {
-	head, _ := t.in.Peek(BufferSize) // any error is returned again when the text is read
+	// An error can be ignored here, because it is returned again when the text is read.
+	head, _ := t.in.Peek(BufferSize)
 	if len(head) == BufferSize {
 		if end := bytes.LastIndexAny(head, "\r\n"); end > 0 {
 			head = head[:end]
-		} else { // the buffer may end in the middle of a multibyte character
+		} else {
+			// The buffer holds no complete line. Trim its trailing non-ASCII bytes, because it may
+			// end in the middle of a character.
 			head = bytes.TrimRightFunc(head, func(r rune) bool { return r >= utf8.RuneSelf })
 		}
 	}
@@ -58,11 +61,12 @@ func (t *lazyDecoder) nextLines() []byte {
 	return next.lines
 }
 
-// likelyEncoding returns the encoding of earlier files (the usual argument), unless the non-ASCII
-// lines clearly use a different encoding.
+// likelyEncoding chooses the encoding for a file's non-ASCII lines. It returns the encoding of the
+// table's earlier files (the last argument), unless the lines clearly use a different one.
 func likelyEncoding(lines []byte, usual string) string {
 	// Some short GBK words, such as 女装, happen to be valid UTF-8, but they decode to rare
-	// characters.
+	// characters. The lines therefore count as UTF-8 only if they contain a common non-ASCII
+	// character.
 	common := func(r rune) bool { return r >= utf8.RuneSelf && r < 0x100 || r >= 0x800 }
 	if len(lines) == 0 || contradicts(lines, usual) ||
 		utf8.Valid(lines) && bytes.ContainsFunc(lines, common) {

@@ -10,16 +10,18 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// labelWords parses a boolean label using the words for true and false that were saved from earlier
-// imports. It stops doing so if the file turns out to use standard boolean values. Both words must
-// have been saved. With only one, any other text would be accepted as its opposite, even in a file
-// that never uses the saved word.
+// labelWords parses a boolean label with the custom words for true and false that the table saved
+// from earlier imports. If the file turns out to use standard boolean values, the saved words are
+// dropped.
+//
+// The table must have saved both words. If it had only the word for true, any other text would be
+// read as false, even in a file that never uses the saved word.
 type labelWords struct {
 	yes, no string // the saved values for true and false; empty if they do not apply
 	usedYes bool
 	usedNo  bool
-	// standard is a vote among the sampled rows: +1 for each row that suggests standard boolean
-	// values, and -1 for each row that suggests the saved values.
+	// standard is positive if the file's first rows suggest standard boolean labels, and negative
+	// if they suggest the words saved from earlier imports. Each row adds or subtracts at most 1.
 	standard int
 	conflict error
 }
@@ -37,8 +39,9 @@ func (w *labelWords) matchCase(text string) string {
 	return text
 }
 
-// means reads the two saved label values as standard booleans. It reports whether w.yes then equals
-// the first argument and w.no the second.
+// means reports whether the saved words for true and false, when read as standard booleans, have
+// the two given values. For example, means(false, true) holds if the saved word for true is "no"
+// and the saved word for false is "yes".
 func (w *labelWords) means(yes, no bool) bool {
 	ordinary := dialects.OddForms{Positive: dialects.StandardLabels}
 	first, known := readLabel(ordinary, w.yes)
@@ -46,7 +49,8 @@ func (w *labelWords) means(yes, no bool) bool {
 	return known && alsoKnown && first == yes && second == no
 }
 
-// peek updates w.standard with the label of a row sampled from the start of the file.
+// peek takes the label of one of the file's first rows, and counts it as evidence for either
+// standard boolean values or the words saved from earlier imports.
 func (w *labelWords) peek(text string) {
 	if w.yes == "" {
 		return
@@ -77,8 +81,9 @@ func (w *labelWords) read(text string) (string, error) {
 	}
 	err := usererr.WithKind(fmt.Errorf("%s is neither %s (true) nor %s (false)",
 		schemas.Quoted(text), schemas.Quoted(w.yes), schemas.Quoted(w.no)), validate.ErrLabelWords)
-	// The file probably uses a different label coding, for example 0 where the saved values are 1
-	// and 2.
+	// The file probably encodes labels differently from earlier imports. For example, it has a 0
+	// although the saved values are 1 and 2. Rows that were already read may be wrong, so record a
+	// conflict that rejects the whole file.
 	if schemas.IsBoolean(text) && (schemas.IsBoolean(w.yes) || schemas.IsBoolean(w.no)) {
 		w.conflict = err
 	}

@@ -37,7 +37,9 @@ func (v *numberSample) addNumber(text string) {
 // indicate one.
 func (v *numberSample) form() string {
 	if v.decimalComma > 0 && v.commas == 0 {
-		return "" // 1.249.000 is unambiguous, but is weak evidence for the format of other numbers
+		// The only evidence is a number such as 1.249.000. It is unambiguous itself, but is too
+		// weak to determine the format of the other numbers.
+		return ""
 	}
 	return v.Form(0)
 }
@@ -50,14 +52,15 @@ type numberStyle struct {
 	unconfirmed bool   // the format comes from earlier imports, and no number has confirmed it yet
 	guessed     bool   // an ambiguous number was parsed while the format was unconfirmed
 	ambiguous   bool   // a number was parsed whose value depends on the decimal separator
-	// the format is unconfirmed, and an earlier file used the other decimal separator
+	// disputed is true if earlier imports used both decimal separators, and no number in this file
+	// has yet shown which one it uses.
 	disputed bool
 	conflict error
 }
 
-// earlierNumbers returns the number format saved from earlier files that used this field separator.
-// A different separator suggests a different program or locale, in which 1.249 may have a different
-// value.
+// earlierNumbers returns the number format saved from earlier files with the given field separator,
+// or "" if there is none. The formats of other files do not apply: a different separator suggests a
+// different program or locale, in which 1.249 may have a different value.
 func (p Parser) earlierNumbers(separator string) string {
 	switch d := p.earlier(); separator {
 	case d.Separator:
@@ -68,9 +71,10 @@ func (p Parser) earlierNumbers(separator string) string {
 	return ""
 }
 
-// chooseNumberForm selects the number format. The user's setting takes precedence, then the file's
-// first values, then earlier imports. A table's first import is no more lenient than reading a file
-// without a table: both need the same explicit options.
+// chooseNumberForm selects the number format for a file. The user's setting takes precedence, then
+// the evidence of the file's first values, then the format of earlier imports. In a table's first
+// import, numbers such as 1,5 still require an explicit option, just as they do when a file is read
+// without a table.
 func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 	s := &f.decimals
 	s.separator, s.unconfirmed = separator, false
@@ -88,7 +92,9 @@ func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 		}
 	case usual == dialects.NumbersGroupedByComma && first.decimalComma == 0:
 		read, shown = usual, usual
-	case isFirst && first.lone > 0: // rows with numbers such as 1,5 must be rejected
+	// This is the table's first import, and the file has numbers such as 1,5. Select no format, so
+	// that those rows are rejected until the user specifies one.
+	case isFirst && first.lone > 0:
 		read, shown = "", ""
 	case isFirst && shown == dialects.NumbersGroupedByComma,
 		shown == dialects.NumbersPoint && usual != dialects.NumbersPoint:
@@ -138,7 +144,8 @@ func (f *tableReader) applyFormToTexts(rows *typedRows) {
 }
 
 func (f *fieldParser) setNumberForm(form string) {
-	if form == dialects.NumbersPoint { // use the default, which also accepts values such as $1,249
+	// For a decimal point, use the default format, which also accepts values such as $1,249.
+	if form == dialects.NumbersPoint {
 		form = ""
 	}
 	f.config.Numbers = form
@@ -147,8 +154,10 @@ func (f *fieldParser) setNumberForm(form string) {
 	}
 }
 
-// confirmNumbers checks the unconfirmed saved number format against a number that is about to be
-// parsed.
+// confirmNumbers is called for each number while the format of earlier imports is only assumed to
+// apply to this file. The first unambiguous number confirms or contradicts that format. If it
+// contradicts the format after ambiguous numbers were parsed, the file may have been misread, and a
+// conflict is recorded.
 func (f *fieldParser) confirmNumbers(text string) {
 	var one numberSample
 	one.addNumber(text)

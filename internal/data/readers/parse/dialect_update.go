@@ -16,8 +16,11 @@ import (
 // one. The next file whose format is evident, or is set explicitly, settles the question. A file
 // that could be read either way is rejected.
 
-// updateForm returns the table's new usual and deviating (odd) formats after a file was imported.
-// The shown argument is that file's format, or empty if the file did not reveal it.
+// updateForm updates one saved format option, such as the date order, after a file was imported. A
+// table saves its usual format and, if a recent file deviated from it, that file's (odd) format.
+// The last argument is the imported file's format, or empty if the file did not reveal it. If that
+// format matches either saved one, or none is saved, it becomes the only saved format. Otherwise it
+// is saved as the odd format.
 func updateForm(usual, odd, shown string) (_, _ string) {
 	switch {
 	case shown == "":
@@ -28,15 +31,18 @@ func updateForm(usual, odd, shown string) (_, _ string) {
 	return usual, shown
 }
 
-// updateNumbers is like updateForm for the number format. Two files agree if they have the same
-// decimal separator and the same field separator.
+// updateNumbers updates the table's saved number format after a file was imported. The file matches
+// a saved format if it has the same decimal separator and the same field separator. A matching
+// format becomes the table's only one. Any other format is saved next to the usual one, until a
+// later file shows which of the two applies.
 func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	agrees := func(separator, form string) bool {
 		return form != "" && separator == s.separator &&
 			dialects.HasDecimalComma(form) == dialects.HasDecimalComma(s.form)
 	}
 	switch {
-	// a non-CSV file does not change the saved CSV format
+	// A Parquet file, workbook or JSON file does not change the format saved from CSV files, unless
+	// the user set its number format explicitly.
 	case s.separator == "" && !s.given && d.Separator != "":
 	case d.Numbers == "":
 		d.Separator, d.Numbers = s.separator, s.form
@@ -48,8 +54,10 @@ func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	}
 }
 
-// updateEncoding is like updateForm for the text encoding. Only encodings that cannot be detected
-// reliably are saved.
+// updateEncoding updates the table's saved text encoding after a file with the given encoding was
+// imported. UTF-8 can be detected reliably, so it clears the saved encoding. If the file is in
+// windows-1252 or GBK and the table's usual encoding is the other one, both are saved until a later
+// file shows which applies.
 func updateEncoding(d *dialects.Dialect, shown string) {
 	switch shown {
 	case dialects.EncodingUTF8:
@@ -64,7 +72,9 @@ func updateEncoding(d *dialects.Dialect, shown string) {
 	}
 }
 
-// updateLabels is like updateForm for the values that mean true and false in a boolean label.
+// updateLabels updates the table's saved words for true and false in a boolean label after a file
+// was imported. If the file's words differ from the usual ones, both pairs are saved until a later
+// file shows which applies.
 func updateLabels(d *dialects.Dialect, f *fieldParser) {
 	yes, no := f.yes, f.no
 	switch w := &f.labels; {
@@ -87,13 +97,16 @@ func updateLabels(d *dialects.Dialect, f *fieldParser) {
 			return
 		}
 	}
-	if no == "" { // save both values or neither; see labelWords
+	// The word for false is unknown, so do not save the word for true either. On its own, it would
+	// make later imports read any other text as false.
+	if no == "" {
 		yes = ""
 	}
 	d.Positive, d.Negative, d.Odd.Positive, d.Odd.Negative = yes, no, "", ""
 }
 
-// readLabel parses a label using the values of the deviating format o.
+// readLabel parses a boolean label with the words for true and false that are saved in o. ok is
+// false if the label is not valid in that format.
 func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	if o.Positive != dialects.StandardLabels {
 		return word == o.Positive, word == o.Positive || word == o.Negative
@@ -103,24 +116,26 @@ func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	return x[0] == 1, err == nil
 }
 
-// rulesOut reports whether the file cannot be in the deviating format (odd), because it uses one of
-// the table's usual label values that is invalid in that format.
+// rulesOut reports whether the file's labels prove that it is not in the given format, which an
+// earlier file used instead of the table's usual one. The proof is a label that is valid in the
+// usual format but invalid in the given one.
 func (w *labelWords) rulesOut(odd dialects.OddForms) bool {
 	_, yes := readLabel(odd, w.yes)
 	_, no := readLabel(odd, w.no)
 	return w.usedYes && !yes || w.usedNo && !no
 }
 
-// isAmbiguous reports whether the file's labels are also valid in the deviating format (odd), but
-// would have different meanings in it.
+// isAmbiguous reports whether the file's labels can be read in two ways. This is the case if they
+// are valid both in the table's usual format and in the given format of an earlier file, but with
+// different meanings.
 func (w *labelWords) isAmbiguous(odd dialects.OddForms) bool {
 	yes, _ := readLabel(odd, w.yes)
 	no, _ := readLabel(odd, w.no)
 	return !w.rulesOut(odd) && (w.usedYes && !yes || w.usedNo && no)
 }
 
-// checkAmbiguous returns an error if the file was parsed with the table's usual format but could
-// equally be in the deviating format of an earlier file.
+// checkAmbiguous applies when earlier imports into the table used two different formats. It returns
+// an error if this file could be in either format, so that the user must specify which.
 func (f *fieldParser) checkAmbiguous() error {
 	d, s := f.config.earlier(), f.decimals
 	either := func(kind error, what, flag, usual, odd string) error {

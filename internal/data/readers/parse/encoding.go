@@ -49,7 +49,9 @@ func (p Parser) unpack(r io.Reader, name string) (in *Stream, head []byte, err e
 		in, err = WithoutGzip(r, p.Own)
 	}
 	if err == nil {
-		head, err = in.Peek(BufferSize) // any error is returned again when the text is read
+		// If some bytes were read, an error can be ignored here, because it is returned again when
+		// the text is read.
+		head, err = in.Peek(BufferSize)
 	}
 	switch {
 	case len(head) > 0:
@@ -70,7 +72,8 @@ func (p Parser) OpenText(r io.Reader, name string) (*bufio.Reader, error) {
 	return p.decodeText(in, head, name)
 }
 
-// decodeText is like OpenText for an already decompressed file that starts with head.
+// decodeText returns the text of an already decompressed file as UTF-8, without a byte-order mark.
+// The file's first bytes (head) are used to detect its encoding.
 func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reader, error) {
 	if err := checkIsText(head); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -82,7 +85,8 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 	*seen = EncodingSample{r: in}
 	switch from := p.encodingOf(head); from {
 	case dialects.EncodingUTF16:
-		// every UTF-16 line ending contains a zero byte
+		// Every UTF-16 line ending contains a zero byte. A file with no zero byte and no byte-order
+		// mark is therefore not UTF-16.
 		if !hasUTF16BOM(head) && bytes.IndexByte(head, 0) < 0 {
 			return nil, usererr.WithKind(fmt.Errorf("%s: the file is not encoded in utf-16", name),
 				validate.ErrEncoding)
@@ -152,7 +156,8 @@ func Peek(r io.Reader) (string, io.Reader) {
 	head, _ := whole.Peek(BufferSize)
 	text, err := Parser{Config: Config{Own: true}}.OpenText(bytes.NewReader(head), "")
 	if err != nil {
-		return "", whole // the error is returned again when the file is read
+		// The caller gets the same error when it reads the file, so it need not be reported here.
+		return "", whole
 	}
 	start, _ := text.Peek(100)
 	return string(start), whole

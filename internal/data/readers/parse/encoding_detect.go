@@ -128,7 +128,9 @@ func contradicts(lines []byte, encoding string) bool {
 		return utf8.Valid(lines) || unlikely >= 4 && 2*unlikely >= high || looksLikeGBK(lines)
 	case dialects.EncodingGBK:
 		p := countGBK(lines)
-		if utf8.Valid(lines) { // a short GBK text can happen to be valid UTF-8
+		// Valid UTF-8 alone does not rule out GBK, because a short GBK text can happen to be valid
+		// UTF-8.
+		if utf8.Valid(lines) {
 			return p.all >= 8 || p.broken > 0 || p.inWords > 0
 		}
 		return p.all >= 4 && (2*p.japanese > p.all || 3*p.foreign > p.all) || p.isKorean() ||
@@ -165,7 +167,7 @@ func countNonWestern(text []byte) (high, unlikely int) {
 // ASCII characters that precede and follow it.
 func isWestern(before byte, run []byte, after byte) bool {
 	const (
-		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // letters below 0xC0
+		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // the windows-1252 letters whose bytes are below 0xC0
 		// Symbols that can precede a word: „ … ‘ “ • – — no-break space ¡ « ° ´ µ · ¿
 		opening = "\x84\x85\x91\x93\x95\x96\x97\xa0\xa1\xab\xb0\xb4\xb5\xb7\xbf"
 		// Other symbols: € ’ ” ™ ¢ £ ¥ § © ª soft hyphen ® ± ² ³ º » ¼ ½ ¾
@@ -184,9 +186,11 @@ func isWestern(before byte, run []byte, after byte) bool {
 	switch inWord := isLetter(before) || isLetter(after); {
 	case len(run) > 3, len(run) > 1 && accents > 0 && !inWord:
 		return false
-	// The next byte could be the second half of a Big5 or Shift JIS character.
+	// A symbol followed by a byte in this range could instead be one two-byte character in Big5 or
+	// Shift JIS.
 	case in(others, last) && after >= '@':
-		return last == 0x92 && (isLetter(before) || accents > 0) // 0x92 is an apostrophe
+		// Accept only an apostrophe (0x92) that follows a letter.
+		return last == 0x92 && (isLetter(before) || accents > 0)
 	case len(run) == 1 && accents == 1 && after >= '@' && !isLetter(after):
 		return after == '_' || after == '|' || after == '@'
 	}
@@ -199,17 +203,23 @@ func isLetter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
 type gbkStats struct {
 	all, broken int
 	common      int // characters in GB 2312
-	late        int // frequent characters with a lead byte above 0xC8, which Korean does not use
-	neighbours  int // characters that follow another one, or that form a word by themselves
-	inWords     int // characters between Latin letters
-	japanese    int // characters with a Shift JIS lead byte, which is rare in GBK
-	foreign     int // kana, Greek, Cyrillic and unused codes, which suggest Big5 or EUC-JP
-	hangul      map[[2]byte]bool
+	// late counts the frequent Chinese characters whose first byte is above 0xC8. Korean syllables
+	// do not use that range.
+	late int
+	// neighbours counts the characters that follow another multibyte character, or that are a
+	// common word by themselves.
+	neighbours int
+	inWords    int // characters between Latin letters
+	japanese   int // characters with a Shift JIS lead byte, which is rare in GBK
+	foreign    int // kana, Greek, Cyrillic and unused codes, which suggest Big5 or EUC-JP
+	hangul     map[[2]byte]bool
 }
 
 // countGBK computes the gbkStats of the complete lines in text.
 func countGBK(text []byte) gbkStats {
-	const words = "\xca\xc7\xb7\xf1\xc4\xd0\xc5\xae\xd3\xd0\xce\xde" // 是否男女有无
+	// These are the GBK bytes of common one-character words: 是否男女有无 (yes, no, male, female,
+	// present, absent).
+	const words = "\xca\xc7\xb7\xf1\xc4\xd0\xc5\xae\xd3\xd0\xce\xde"
 	count := func(n *int, yes bool) {
 		if yes {
 			*n++
@@ -222,13 +232,15 @@ func countGBK(text []byte) gbkStats {
 		if first < utf8.RuneSelf {
 			continue
 		}
-		second := text[i+1] // in range, because text ends with a line ending
+		second := text[i+1] // This index is in range, because the text ends with a line ending.
 		if second < '0' || first == 0x80 {
-			count(&p.broken, first != 0x80) // 0x80 is the euro sign in Windows' GBK
+			// The byte does not start a valid character. Count it as an error, unless it is 0x80,
+			// which is the euro sign in the Windows variant of GBK.
+			count(&p.broken, first != 0x80)
 			continue
 		}
 		if IsDigit(second) && len(text) > i+4 && text[i+2] > 0x80 && IsDigit(text[i+3]) {
-			i, end = i+3, i+4 // a four-byte GB 18030 character
+			i, end = i+3, i+4 // Skip a four-byte GB 18030 character.
 			continue
 		}
 		p.all++
@@ -254,7 +266,8 @@ func (p gbkStats) isKorean() bool { return len(p.hangul) >= 12 && p.late == 0 }
 // into common Chinese characters that form words. Bytes from European code pages do not pair up,
 // and Big5, Japanese and Korean use different ranges.
 func looksLikeGBK(text []byte) bool {
-	// ignore the last line, which may be truncated
+	// Valid UTF-8 is not treated as GBK. The last line is not checked, because it may be cut off in
+	// the middle of a character.
 	if utf8.Valid(text[:bytes.LastIndexAny(text, "\r\n")+1]) {
 		return false
 	}

@@ -23,14 +23,16 @@ type fieldParser struct {
 	missing        []string
 	numbers        []numberParser       // one parser per column
 	ids            []map[string]float64 // per column, maps each id that the schema lists to its number
-	// per column, the first hashed id that was formatted as a float, such as 77.0
+	// floatIDs holds, for each column of hashed ids, the first id that was written as a float, such
+	// as 77.0. It is quoted in a warning.
 	floatIDs []string
-	// openCounts holds two counts for each category column that accepts unlisted values (Open): all
-	// values, and unlisted values.
+	// openCounts holds two counts for each open category column: the number of values read, and how
+	// many of them are not listed as categories.
 	openCounts [][2]int
 	times      timeParser
-	// growth is the caller's config.Growth. If the caller gave none and the schema sets Grow, it is
-	// an internal Growth that is used only to match values case-insensitively.
+	// growth collects the new values that extend the schema. It is normally config.Growth. If that
+	// is nil although the schema sets Grow, the parser creates its own Growth, which it uses only
+	// to match values case-insensitively.
 	growth      *growth.Growth
 	lastEmpty   bool // true if the most recently parsed field was empty
 	sawPositive bool // true if any row's label equalled Config.Positive
@@ -94,8 +96,9 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	if text, err = f.normalize(s, k, text); err != nil {
 		return f.addNumberHint(c, written, err)
 	}
-	// An id such as 77.0 causes a warning but is not normalised to 77. Stored rows already contain
-	// the hash of "77.0", and would no longer match their row owner.
+	// An id such as 77.0 causes a warning, but is not normalised to 77. Rows from earlier imports
+	// already contain the hash of "77.0". Normalising would give the same customer a different hash
+	// in new rows.
 	if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
@@ -141,9 +144,10 @@ func (f *fieldParser) parseValue(s *schemas.Schema, k int, v any, into []float64
 	return f.rejectGrowth(s, k, v, into, growth.ReadValue(f.growth, k, v, into))
 }
 
-// rejectGrowth prevents the schema from growing if the caller supplied no Growth. If the value v
-// has extended the parser's internal Growth, it undoes the change and parses v against the original
-// schema, which rejects it.
+// rejectGrowth rejects a value that is not in the schema, if the caller supplied no Growth to
+// collect new values. Parsing v may already have extended the parser's internal copy of the schema.
+// In that case rejectGrowth undoes the change and parses v against the original schema, which
+// returns the error.
 func (f *fieldParser) rejectGrowth(
 	s *schemas.Schema, k int, v any, into []float64, err error,
 ) error {
@@ -166,7 +170,8 @@ func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) e
 		number, err := (&numberParser{form: form}).amount(text)
 		return err == nil && schemas.ParseNumber(number, new(float64)) == nil
 	}
-	// the format is right; the value is out of range or has the wrong unit
+	// If the text parses in the current number format, another format would not help. The value was
+	// rejected for its range or its unit.
 	if reads(f.numbers[0].form) {
 		return err
 	}
@@ -177,7 +182,8 @@ func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) e
 		return fmt.Errorf("%v; to read it, use --numbers %s", err, strings.Join(forms, " or "))
 	case c.Kind == schemas.Numeric && !c.Required && !strings.Contains(text, ",") &&
 		!strings.ContainsFunc(text, unicode.IsDigit):
-		// Include the current values, because the flag replaces those saved from earlier imports.
+		// The suggested --missing flag must repeat the current missing-value markers, because the
+		// flag replaces the markers saved from earlier imports.
 		words := strings.TrimPrefix(f.config.Missing+","+text, ",")
 		return fmt.Errorf("%w; to read it as a missing value, use --missing=%s", err,
 			schemas.Quoted(words))
@@ -214,7 +220,8 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 // be long.
 func (f *fieldParser) lookUpID(s *schemas.Schema, k int, text string) (id float64, known bool) {
 	c := &s.Columns[k]
-	grows := s.Grow && f.config.scoring == nil // a Growth has its own map
+	// If the schema can grow, ids are looked up in the Growth instead, which has its own map.
+	grows := s.Grow && f.config.scoring == nil
 	if c.Kind != schemas.ID || len(c.Categories) == 0 || grows {
 		return 0, false
 	}

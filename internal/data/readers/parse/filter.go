@@ -71,8 +71,9 @@ func (f *LineReader) nextSelected() ([]byte, error) {
 	}
 }
 
-// noteSkippedLabel records whether a filtered-out row has the label Config.Positive. That value
-// must occur somewhere in the file, but the selected rows may all be negative.
+// noteSkippedLabel records whether a row that the filter skipped has the label Config.Positive. A
+// file is rejected if no row has that label. Skipped rows must count too, because the selected rows
+// may all be negative.
 func (f *rowReader) noteSkippedLabel(text string) {
 	f.fields.sawPositive = f.fields.sawPositive || fieldText(text) == f.fields.yes
 }

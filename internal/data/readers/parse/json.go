@@ -18,8 +18,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// ReadJSON calls each for every object in a JSON Lines file, or in a file that consists of one JSON
-// array.
+// ReadJSON passes a row to the callback for every object in a JSON Lines file, or in a file that
+// consists of one JSON array.
 func (p Parser) ReadJSON(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -225,7 +225,8 @@ func jsonError(d *json.Decoder, err error, otherwise string) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return errors.New("the JSON is truncated, or the line is empty")
-	case errors.As(err, new(*json.UnmarshalTypeError)): // a JSON number can overflow a float64
+	// The decoder returns this error for a JSON number that overflows a float64.
+	case errors.As(err, new(*json.UnmarshalTypeError)):
 		return errors.New("the number is too large")
 	case err != nil:
 		return fmt.Errorf("invalid JSON at byte %d: %w", d.InputOffset()+1, err)
@@ -236,7 +237,8 @@ func jsonError(d *json.Decoder, err error, otherwise string) error {
 // Members decodes a JSON object. It returns the keys in their original order, and the values by
 // key.
 func Members(text []byte) (names []string, values map[string]any, err error) {
-	if !utf8.Valid(text) { // the decoder would silently replace invalid bytes
+	// Check the encoding first, because the JSON decoder would silently replace invalid bytes.
+	if !utf8.Valid(text) {
 		return nil, nil, errNotUTF8
 	}
 	j := json.NewDecoder(bytes.NewReader(text))

@@ -30,8 +30,9 @@ func openArray(text *bufio.Reader) *jsonArray {
 			lines := &lineCounter{r: text}
 			return &jsonArray{d: json.NewDecoder(lines), lines: lines}
 		case '{':
-			// Require the whole file to be one valid object. Otherwise it is JSON Lines, in which a
-			// truncated first line is just an invalid row.
+			// Treat the file as a single multi-line object only if all of it is valid JSON.
+			// Otherwise read it as JSON Lines, so that a truncated first line is just one invalid
+			// row.
 			whole := bytes.TrimSpace(head)
 			if len(head) < BufferSize && bytes.ContainsRune(whole, '\n') && json.Valid(whole) {
 				lines := &lineCounter{r: text}
@@ -46,7 +47,7 @@ func openArray(text *bufio.Reader) *jsonArray {
 // next returns the next object and the line on which it ends.
 func (a *jsonArray) next(name string) (line int, object []byte, err error) {
 	if !a.began {
-		_, err = a.d.Token() // the opening bracket
+		_, err = a.d.Token() // consume the array's opening bracket
 		a.began = true
 	}
 	var text json.RawMessage

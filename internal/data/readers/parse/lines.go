@@ -26,7 +26,7 @@ type LineReader struct {
 	given    []bool       // per column, whether the current object has its key
 	objects  int          // number of objects read so far
 
-	image    string         // the schema's ImageInput
+	image    string         // the JSON key that holds a row's whole image, if the schema has one
 	columnOf map[string]int // column indexes by name, and by the aliases seen so far
 }
 

@@ -52,8 +52,9 @@ func (s *NumberCounts) Form(separator rune) string {
 	case s.decimalPoint > 0 && s.commas == 0:
 		return dialects.NumbersPoint
 	case s.decimalPoint > 0, separator == ',' && s.commas >= minCommas:
-		// Locales with a decimal comma separate fields with semicolons, so these commas are
-		// thousands separators.
+		// Programs that write a decimal comma separate fields with semicolons. This file has
+		// decimal points or comma-separated fields, so the commas in its numbers are thousands
+		// separators.
 		return dialects.NumbersGroupedByComma
 	}
 	return ""

@@ -12,15 +12,16 @@ import (
 
 // numberParser reads the numbers of one column of a file.
 type numberParser struct {
-	form string // see Config.Numbers
+	form string // the number format, written as the file would write 1249.5; empty if unknown
 	seen int    // count of numbers with a decimal separator
-	// count of numbers whose decimal separator could be a thousands separator, as in 1.249
+	// threeDigits counts the numbers whose decimal separator could also be a thousands separator,
+	// as in 1.249.
 	threeDigits int
 	example     string // the first number counted in threeDigits
 	unit        string // the first currency or per cent sign in the column
 }
 
-// tens lists the powers of ten that a float64 represents exactly.
+// tens lists the powers of ten up to 1e15. A float64 represents each of them exactly.
 var tens = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13,
 	1e14, 1e15}
 
@@ -65,16 +66,16 @@ func IsPlainNumber(text string) bool {
 	return points <= 1
 }
 
-// amount removes a currency or per cent sign, and then rewrites the number as the plain method
-// does.
+// amount rewrites a number in Go syntax, after removing any currency or per cent sign. It returns
+// an error if the number is ambiguous.
 func (n *numberParser) amount(text string) (string, error) {
 	number, unit := schemas.CutUnit(text)
 	if unit == "" {
 		return n.plain(text)
 	}
 	n.unit = cmp.Or(n.unit, unit)
-	// These currencies do not have three decimal places, and their countries do not use a decimal
-	// comma, so the comma is a thousands separator.
+	// In an amount such as $1,249, the comma must be a thousands separator. These currencies do not
+	// have three decimal places, and their countries do not use a decimal comma.
 	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
 		return n.grouped(number)
 	}

@@ -29,9 +29,11 @@ type Parser struct {
 	Texts  *[]string       // if not nil, receives the current row's text for each column
 	Sample *EncodingSample // if not nil, collects evidence of the file's encoding
 
-	extraColumn     string        // name of an ignored column that must still be read
-	scoring         *scoringState // see ForScoring
-	zoneFromDialect bool          // true if Zone was copied from Earlier
+	// extraColumn names a column to decode even if the schema ignores it, such as the column that a
+	// Filter tests.
+	extraColumn     string
+	scoring         *scoringState // non-nil during batch prediction
+	zoneFromDialect bool          // true if Zone comes from the options saved by earlier imports
 }
 
 // Decoder opens files with typed cells, such as Parquet files and workbooks. It is an interface so
@@ -48,8 +50,8 @@ type DecodeOptions struct {
 	Sheet      string         // see Config.Sheet
 	Zone       *time.Location // time zone in which to format Parquet timestamps; may be nil
 	ArrowZones bool           // whether to use the time zones in the file's Arrow schema
-	// ColumnKey normalises a column name, so that a column is recognised under different names in
-	// the files of a Parquet directory.
+	// ColumnKey normalises a column name. In a directory of Parquet files, columns of different
+	// files are merged if their normalised names are equal.
 	ColumnKey func(name string) string
 }
 

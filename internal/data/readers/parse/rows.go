@@ -34,8 +34,12 @@ type rowReader struct {
 	labelCounts [2]int           // counts of false and true values of a boolean label
 	labelErr    error            // error for the first label that is neither false nor true
 	skipped     validate.Skipped
-	absent      []int // columns absent from the current row, if the schema sets Grow
-	lacksOwner  bool  // true if the current row lacks a required owner and the schema sets Grow
+	// absent lists the schema columns that the current row lacks. Only a schema that sets Grow
+	// allows this.
+	absent []int
+	// lacksOwner is true if the current row must be skipped because its required owner column is
+	// empty. It is used only if the schema sets Grow.
+	lacksOwner bool
 }
 
 func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
@@ -45,13 +49,15 @@ func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
 		checker: validate.NewChecker(s, config.Review, config.AsIs)}
 }
 
-// readAll calls each for every row that next returns, until io.EOF. If the schema derives sequences
-// from earlier rows, the calls are deferred until all rows have been read. Rows with a
-// validate.BadRow error are skipped, up to the configured limit.
+// readAll reads rows from the first function until io.EOF, and passes every row to the second. If
+// the schema derives sequences from earlier rows, no row is passed on until all rows have been
+// read. Rows with a validate.BadRow error are skipped, up to the configured limit.
 func (f *rowReader) readAll(
 	next func() (line int, row schemas.Row, err error), each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
-	held := map[*float64]rowInfo{} // rowInfo of buffered rows, stored only if it is not zero
+	// If rows are buffered until the end of the file, this map keeps their metadata, keyed by the
+	// address of each row's first value. Rows without metadata have no entry.
+	held := map[*float64]rowInfo{}
 	emit := func(line int, row schemas.Row) error {
 		if err := each(line, row); err != nil {
 			name, line := f.locator.Place(f.name, line)
@@ -131,8 +137,8 @@ func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 
 // rowInfo is the metadata that the caller receives with a row.
 type rowInfo struct {
-	zoneless bool  // see Config.Zoneless
-	absent   []int // see Growth.Absent
+	zoneless bool  // true if the time zone of the row's time is uncertain
+	absent   []int // indexes of the schema columns that the row lacks
 }
 
 func (f *rowReader) rowInfo() rowInfo {
@@ -166,8 +172,8 @@ func (f *rowReader) newRow() schemas.Row {
 	return row
 }
 
-// set calls read to fill column k of a row, and validates the result. Errors include the column's
-// name.
+// set fills column k of a row by calling the given function, and validates the result. Errors
+// include the column's name.
 func (f *rowReader) set(
 	row schemas.Row, k int, read func(c *schemas.Column, into []float64) error,
 ) error {
@@ -277,7 +283,9 @@ func (f *rowReader) checkLabelsAndNumbers() error {
 		f.skipped.OneLabel = fmt.Sprintf("%s: label %s is %v in all %d rows", f.name, f.schema.Label,
 			yes > 0, no+yes)
 	}
-	if f.labelErr != nil && oneLabel { // skipping the invalid rows would drop a whole class
+	// Some labels were invalid, and all valid labels have the same value. Skipping the invalid rows
+	// would drop a whole class, so reject the file.
+	if f.labelErr != nil && oneLabel {
 		return fmt.Errorf("%s: column %s: %w; rows with this error cannot be skipped, because the "+
 			"remaining rows would all have the same label",
 			f.name, f.schema.Label, f.labelErr)
@@ -296,8 +304,8 @@ func (f *rowReader) checkLabelsAndNumbers() error {
 	return nil
 }
 
-// badRow returns a validate.BadRow that combines err with the errors recorded by set, or nil if
-// there are no errors.
+// badRow returns a validate.BadRow that combines err with the column errors collected for the
+// current row. It returns nil if there are no errors.
 func (f *rowReader) badRow(line int, err error) error {
 	faults := f.faults
 	f.faults = nil

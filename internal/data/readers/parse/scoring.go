@@ -40,8 +40,8 @@ type scoringState struct {
 	*Scoring
 	unread  []bool // per column, true if the model does not need it
 	history int    // index of the history column that a node fills in for the row owner; -1 if none
-	// words maps, for each column, the exact and case-folded forms of its categories to the
-	// categories.
+	// words holds one map per column, for matching values regardless of case. Each map leads from a
+	// category, or its case-folded form, to the category as the schema lists it.
 	words       []map[string]string
 	percent     []bool // per column, true if an earlier value had a per cent sign
 	keysChecked bool   // true once the keys of a JSON file have been checked
@@ -68,7 +68,9 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 			sc.words[k] = foldedIndex(col.Categories)
 		}
 	}
-	s.Grow = true // tolerate extra and absent columns
+	// During batch prediction, Grow does not extend the schema. It is set so that the file may have
+	// extra columns and lack optional ones.
+	s.Grow = true
 	p.scoring, p.Unlabelled, p.Positive, p.Growth = sc, true, "", nil
 	return p, &s
 }
@@ -89,8 +91,8 @@ func foldedIndex(words []string) map[string]string {
 // skips reports whether column k is skipped because the model does not need it. sc may be nil.
 func (sc *scoringState) skips(k int) bool { return sc != nil && sc.unread[k] }
 
-// acceptsDerived reports whether the file may contain column c although an import would derive it.
-// sc may be nil.
+// acceptsDerived reports whether the file may supply column c directly. An import derives history
+// columns from earlier rows, but a file for batch prediction may contain them. sc may be nil.
 func (sc *scoringState) acceptsDerived(c *schemas.Column) bool {
 	return sc != nil && schemas.Gathered(c)
 }
@@ -118,7 +120,9 @@ func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float
 		return sc.value(s, k, text, into)
 	}
 	err := schemas.FromText(c, text, into)
-	// invalid UTF-8 may be a known value in another encoding, so keep its error
+	// If parsing failed, retry with the lenient rules for prediction inputs, which can replace an
+	// unknown value. Invalid UTF-8 remains an error, because it may be a known value in another
+	// encoding.
 	if err != nil && utf8.ValidString(text) {
 		return sc.value(s, k, text, into)
 	}
@@ -180,7 +184,9 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 	return all, absent
 }
 
-// checkInputs is like checkColumns for batch prediction.
+// checkInputs checks that a file for batch prediction has enough of the model's input columns, and
+// returns the indexes of the columns that it lacks. It returns an error if a required input or
+// every input is absent. It also does so if most inputs are absent, unless AsIs is set.
 func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, sc := f.schema, f.fields.config.scoring
 	all, absent := sc.inputs(s, has)
@@ -217,7 +223,8 @@ func (f *tableReader) skipUnread() {
 	}
 }
 
-// setLayout reports the file's CSV dialect to a batch prediction caller. Call it after sniff.
+// setLayout records the file's header and CSV dialect in the Scoring state during batch prediction.
+// Call it after sniff has inferred the number format.
 func (f *tableReader) setLayout() {
 	sc, t := f.fields.config.scoring, f.table
 	if sc == nil {
@@ -244,8 +251,9 @@ func (f *tableReader) setLayout() {
 	sc.DecimalComma = t.Separator == ';' && numbers.decimalComma >= numbers.decimalPoint
 }
 
-// setTypedLayout chooses the CSV dialect for the output when the input is a workbook or a Parquet
-// file. For a workbook, it follows the dialect of the user's other files.
+// setTypedLayout chooses the CSV dialect for the output of batch prediction when the input is a
+// workbook or a Parquet file. For a workbook, it follows the dialect of the table's earlier
+// imports.
 func (f *tableReader) setTypedLayout() {
 	config, rows := &f.fields.config, f.table.typed
 	sc, sheet := config.scoring, rows.Workbook
@@ -281,9 +289,9 @@ func (t *Table) reportCells(fields []string) {
 	}
 }
 
-// afterRow updates the encoding that is reported to a batch prediction caller, after each row and
-// at the end of the file. It returns an error as soon as earlier rows turn out to have been parsed
-// with the wrong format. sc may be nil.
+// afterRow runs during batch prediction, after each row and at the end of the file. It copies the
+// file's encoding to the Scoring state. It returns an error as soon as earlier rows turn out to
+// have been parsed with the wrong format. sc may be nil.
 func (sc *scoringState) afterRow(f *rowReader) error {
 	if sc == nil {
 		return nil

@@ -29,17 +29,19 @@ type Table struct {
 	quotes    *bareQuotes
 	csv       *csv.Reader
 	head      []byte // the first complete lines, starting with the header
-	// numbers holds, for each unnamed column, the next value expected if the column contains row
-	// numbers. It is 0 before the first row.
+	// numbers is used to check that each unnamed column contains only row numbers. It holds the
+	// next number expected in each column, which is 0 before the first row.
 	numbers []int
 	indexes []int      // columns whose names identify them as row numbers
 	typed   *typedRows // nil for CSV
 
-	whole    bool             // true if head contains the whole file
-	asIs     bool             // see Config.AsIs
-	totals   *validate.Totals // detects totals rows; nil if they are read as ordinary rows
-	first    int              // line number of the first data row
-	sample   [][]string       // the first rows, used to validate the header
+	whole bool // true if head contains the whole file
+	asIs  bool // see Config.AsIs
+	// totals detects rows that sum up other rows, such as a final "Total" line. If it is nil, they
+	// are read as ordinary rows.
+	totals   *validate.Totals
+	first    int        // line number of the first data row
+	sample   [][]string // the first rows, used to validate the header
 	warnings []FieldWarning
 	notes    sideNotes
 
@@ -87,7 +89,8 @@ func (p Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table
 func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Table, error) {
 	t := &Table{name: name, Separator: p.Separator}
 	t.separatorLine(text)
-	head, _ := text.Peek(BufferSize) // any error is returned again when the header is read
+	// An error can be ignored here, because it is returned again when the header is read.
+	head, _ := text.Peek(BufferSize)
 	above := t.findHeader(head, s)
 	for range above {
 		skipLine(text)
@@ -182,7 +185,7 @@ func (t *Table) Next() (line int, fields []string, err error) {
 		}
 		t.reportCells(fields)
 		t.dropNotes(fields)
-		// In Parquet, even a blank row is a real row.
+		// Skip blank rows in CSV files and workbooks. In a Parquet file, a blank row is a real row.
 		if !isBlank(fields) || t.typed != nil && t.typed.Columns != nil {
 			break
 		}
@@ -216,9 +219,10 @@ func (t *Table) Next() (line int, fields []string, err error) {
 	return t.Line, fields, nil
 }
 
-// end is called with the error that ended the rows, and normally returns it. If the first row turns
-// out to be a totals row, it returns an error for the whole file instead, because that row has
-// already been delivered and can no longer be skipped.
+// end takes the error that stopped the reading of rows, usually io.EOF, and normally returns it
+// unchanged. At the end of the file, the first row may turn out to hold the totals of the other
+// rows. That row has already been delivered and cannot be skipped, so end then returns an error
+// that rejects the whole file.
 func (t *Table) end(err error) error {
 	if t.totals == nil || !errors.Is(err, io.EOF) {
 		return err
@@ -300,7 +304,8 @@ func (t *Table) wrapError(err error) error {
 		return fmt.Errorf("%s:%d: %w", t.name, t.Line+1, err)
 	case !errors.As(err, &p):
 		return fmt.Errorf("read %s: %w", t.name, err)
-	// not skippable, because the field may have consumed an unknown number of rows
+	// The malformed field spans several lines, so it may have consumed an unknown number of rows.
+	// Reject the whole file rather than skip one row.
 	case p.StartLine != p.Line:
 		return fmt.Errorf("%s:%d: %w, in a field that continues to line %d",
 			t.name, t.before+p.StartLine, p.Err, t.before+p.Line)

@@ -55,7 +55,9 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	}
 	t.Separator = try[0]
 	start, bestScore := head, 0
-	var lines [][]string // used only if there is a single candidate separator
+	// lines collects the fields of each inspected line. It is used only if there is a single
+	// candidate separator.
+	var lines [][]string
 	var scores []int
 	looked := maxAbove + 1
 	if s == nil && len(try) == 1 {
@@ -136,8 +138,8 @@ func headerScore(fields []string, s *schemas.Schema) (n int) {
 	return n
 }
 
-// ErrTooWide is wrapped, at the end of the message, by errors about a file with more columns than a
-// schema can have.
+// ErrTooWide is wrapped by errors about a file with more columns than a schema can have. Its text
+// is written to form the end of their message.
 var ErrTooWide = fmt.Errorf("a schema has at most %d columns; export fewer, or write a schema "+
 	"with grow: true that lists only those you need", schemas.MaxColumns)
 
