@@ -4,112 +4,189 @@ package protocol
 const (
 	// Jobs
 	NodeRequirements Feature = V2 // jobs set a minimum node version and a number of nodes to wait for
-	OpaqueSpecs      Feature = V2 // schema and layers are validated on submission, not by Apply
-	ContinueFailed   Feature = V2 // failed jobs can resume and keep their planned rounds
-	EarlyStopping    Feature = V2 // early stopping, and releasing the best round's model
-	RecurringJobs    Feature = V2 // jobs retrain periodically
-	WarmStart        Feature = V2 // jobs start from a release or a pushed model
+	// OpaqueSpecs means that a job's schema and layers are validated when the job is submitted, and
+	// no longer when a coordinator applies the Raft log.
+	OpaqueSpecs Feature = V2
+	// ContinueFailed lets a failed job continue with the number of rounds that it had planned.
+	ContinueFailed Feature = V2
+	EarlyStopping  Feature = V2 // early stopping, and releasing the best round's model
+	RecurringJobs  Feature = V2 // jobs retrain periodically
+	WarmStart      Feature = V2 // jobs start from a release or a pushed model
 
 	// Models and training
-	AllLabelKinds   Feature = V2 // metrics and releases for classes, numbers and ids
-	RichInputs      Feature = V2 // images, and id, text, sequence and time-part columns
-	Recommenders    Feature = V2 // models that rank ids, and negative sampling
-	ExternalModels  Feature = V2 // models that an external trainer trains
+	//
+	// AllLabelKinds adds metrics and releases for models that predict a category, a number or an
+	// id.
+	AllLabelKinds Feature = V2
+	// RichInputs adds images, and columns that hold ids, texts, sequences or parts of a timestamp.
+	RichInputs   Feature = V2
+	Recommenders Feature = V2 // models that rank ids, and negative sampling
+	// ExternalModels adds models that are trained by a user's own program (a trainer).
+	ExternalModels  Feature = V2
 	TrainingOptions Feature = V2 // logit adjustment, sparse updates and quantile regression
-	OverflowCounts  Feature = V2 // updates count the coordinates outside the grid's range
+	// OverflowCounts makes each update report how many of its values were clamped to the range of
+	// the quantisation grid.
+	OverflowCounts Feature = V2
 
 	// Releases
-	PredictionRules Feature = V2 // the job keys unseen, alert and unsure
+	//
+	// PredictionRules adds the job settings "unseen", "alert" and "unsure". They control how
+	// predictions handle unknown input values, when they raise an alert, and when the model
+	// abstains.
+	PredictionRules Feature = V2
 	SmallVariants   Feature = V2 // pruned and distilled variants
 	Rollouts        Feature = V2 // canaries, promotion and rollback
 
 	// Privacy
-	PrivacyBudgets Feature = V2 // DP-SGD; the log charges its rounds to each node's budget
+	//
+	// PrivacyBudgets adds differentially private training (DP-SGD). The privacy cost of each round
+	// is recorded in the log and charged to the nodes' budgets.
+	PrivacyBudgets Feature = V2
 	Officers       Feature = V2 // privacy officers sign decisions
 
 	// Cluster
-	Retention      Feature = V2 // old models, jobs and releases can be deleted
-	CompactState   Feature = V2 // compressed snapshots, without the histograms of past rounds
-	ReusableTokens Feature = V2 // one token admits several nodes
+	Retention Feature = V2 // old models, jobs and releases can be deleted
+	// CompactState compresses snapshots of the coordinators' state, and drops the evaluation
+	// histograms of past rounds from that state.
+	CompactState   Feature = V2
+	ReusableTokens Feature = V2 // ReusableTokens lets several nodes join with the same join token.
 	Restores       Feature = V2 // a cluster can be restored from a backup
 )
 
 // Features of version 3.
 const (
 	// Jobs
-	LargeJobs        Feature = V3 // schemas stored as blobs, and longer algorithm settings
-	TunedDefaults    Feature = V3 // tuned default models and settings
-	MinGain          Feature = V3 // early stopping ignores gains below a threshold
-	ServedBaselines  Feature = V3 // recurring jobs must beat the release in use, whoever made it
-	ExtendedAttempts Feature = V3 // attempts continue while nodes make progress
+	//
+	// LargeJobs stores a large schema as a separate blob, and raises the size limit of a job's
+	// algorithm settings.
+	LargeJobs     Feature = V3
+	TunedDefaults Feature = V3 // tuned default models and settings
+	// MinGain lets early stopping ignore improvements that are smaller than a threshold.
+	MinGain Feature = V3
+	// ServedBaselines makes a recurring job compare its new model with the release in use, even if
+	// that release did not come from this job.
+	ServedBaselines Feature = V3
+	// ExtendedAttempts lets an attempt run longer than its usual duration while nodes are still
+	// making progress.
+	ExtendedAttempts Feature = V3
 
 	// Models and training
-	ExtendedColumns Feature = V3 // categories that allow unlisted values, image columns and keys
-	ExtendedLayers  Feature = V3 // frozen, scaled and multiplied layers, and more activations
-	ModelOptions    Feature = V3 // the settings repeats, running, inputs and init
-	Trees           Feature = V3 // boosted trees and imported forests
-	ImportedModels  Feature = V3 // external models can run natively, and so have variants
+	//
+	// ExtendedColumns adds image columns, key columns, and category columns that accept unlisted
+	// values.
+	ExtendedColumns Feature = V3
+	// ExtendedLayers adds frozen layers, the layer kinds "scale" and "multiply", and more
+	// activation functions.
+	ExtendedLayers Feature = V3
+	// ModelOptions adds the job settings "repeats", "running", "inputs" and "init".
+	ModelOptions Feature = V3
+	Trees        Feature = V3 // boosted trees and imported forests
+	// ImportedModels lets choir itself run an external model that has been imported. Such a model
+	// can therefore have variants, such as int8.
+	ImportedModels  Feature = V3
 	TrainerExchange Feature = V3 // trainers receive custom settings and report custom metrics
 
 	// Transport
-	UpdateCodec      Feature = V3 // the adaptive codec, and updates with fewer bits
+	//
+	// UpdateCodec adds the adaptive codec for compressing updates, and allows fewer bits per value.
+	UpdateCodec      Feature = V3
 	DeltaDownloads   Feature = V3 // nodes download quantised differences instead of whole models
 	ResumableUploads Feature = V3 // an interrupted upload resumes where it stopped
 
 	// Privacy
 	SecureAggregation Feature = V3 // masked updates and distributed noise
-	PrivacyFilters    Feature = V3 // Rényi DP accounting enforces the cap; jobs may have a window
-	ScopedApprovals   Feature = V3 // jobs declare what they read; approvals have limits
-	ReleasePermits    Feature = V3 // a halted or unapproved job's model cannot be released
-	Orders            Feature = V3 // signed orders to erase rows or recall a release
-	Successions       Feature = V3 // a node can withdraw, or take over another's rows and budget
+	// PrivacyFilters enforces the privacy officer's limit on epsilon with Rényi DP accounting. It
+	// also lets a private job read only the rows of the most recent days.
+	PrivacyFilters Feature = V3
+	// ScopedApprovals makes a job declare the table and columns that it reads. It also lets an
+	// officer limit an approval, for example with an end date.
+	ScopedApprovals Feature = V3
+	ReleasePermits  Feature = V3 // a halted or unapproved job's model cannot be released
+	Orders          Feature = V3 // signed orders to erase rows or recall a release
+	// Successions lets a node withdraw from the federation, or take over the rows and the privacy
+	// budget of another node.
+	Successions Feature = V3
 
 	// Audit log and cluster
-	ProtocolRecords   Feature = V3 // the audit log records each adopted version
-	Attribution       Feature = V3 // commands record the person who issued them
+	//
+	// ProtocolRecords adds a record to the audit log whenever the federation switches to a newer
+	// protocol version.
+	ProtocolRecords   Feature = V3
+	Attribution       Feature = V3 // Attribution records, in a Raft command, the person who issued it.
 	ConsistencyProofs Feature = V3 // coordinators prove that the audit log is append-only
-	RosterChain       Feature = V3 // nodes follow a signed chain of coordinator lists
-	RestoredRollbacks Feature = V3 // rollbacks supersede releases that were lost in a restore
-	NodeReports       Feature = V3 // polls report a node's choir version and served releases
+	// RosterChain lets nodes learn of changes to the coordinators through a chain of signed
+	// rosters.
+	RosterChain Feature = V3
+	// RestoredRollbacks applies after a restore from backup, when nodes may still serve a release
+	// that the coordinators have lost. It allows a rollback that replaces that release.
+	RestoredRollbacks Feature = V3
+	// NodeReports makes a node report its choir version and the releases that it serves when it
+	// polls for tasks.
+	NodeReports Feature = V3
 )
 
 // Features of version 4.
 const (
 	// Jobs
-	Queries     Feature = V4 // federated analytics
-	JobUpdates  Feature = V4 // a recurring job's specification can be replaced
-	RunPlans    Feature = V4 // each run of a recurring job chooses its rows and initial model
-	RunOutcomes Feature = V4 // the state records run outcomes and which nodes evaluated a release
-	EndlessJobs Feature = V4 // round limits apply per run, and old attempts are dropped
+	Queries    Feature = V4 // federated analytics
+	JobUpdates Feature = V4 // a recurring job's specification can be replaced
+	RunPlans   Feature = V4 // each run of a recurring job chooses its rows and initial model
+	// RunOutcomes makes the coordinators record how each run ended and which nodes evaluated each
+	// release.
+	RunOutcomes Feature = V4
+	// EndlessJobs lets a recurring job run indefinitely. The maximum number of rounds applies to
+	// each run separately, and the records of old attempts are dropped.
+	EndlessJobs Feature = V4
 
 	// Models and training
-	TimeZones        Feature = V4 // time columns have a time zone
-	TextEncoders     Feature = V4 // pretrained text encoders, and stored raw texts
-	InlineHistories  Feature = V4 // recommenders whose rows contain the item history
-	ImputationValues Feature = V4 // statistics hold a model's fill values for missing inputs
-	FormulaLayers    Feature = V4 // reductions, masks and elementwise functions
-	CoarseHistograms Feature = V4 // trees send smaller histograms
+	TimeZones Feature = V4 // time columns have a time zone
+	// TextEncoders adds pretrained text encoders, and text columns that store the original text.
+	TextEncoders    Feature = V4
+	InlineHistories Feature = V4 // recommenders whose rows contain the item history
+	// ImputationValues lets a model's column statistics include the values that replace missing
+	// inputs.
+	ImputationValues Feature = V4
+	// FormulaLayers adds network layers that compute sums, dot products, masks and elementwise
+	// functions.
+	FormulaLayers Feature = V4
+	// CoarseHistograms lets nodes send smaller histograms when they train boosted trees.
+	CoarseHistograms Feature = V4
 	TreeEdits        Feature = V4 // nodes download tree models as incremental edits
 	PersonalModels   Feature = V4 // nodes adapt a release to their own rows
 	WeightDigests    Feature = V4 // a model is identified by its weights rather than its file
 
 	// Evaluation
-	Reviews           Feature = V4 // nodes compare candidates row by row, and validate their columns
-	PredictionGates   Feature = V4 // quality gates compare predictions; a job can disable the student
+	//
+	// Reviews makes nodes compare the candidate models of a recurring job row by row, and validate
+	// the columns of their data.
+	Reviews Feature = V4
+	// PredictionGates makes quality gates compare a variant's predictions with those of the float32
+	// model. It also lets a job omit the student variant.
+	PredictionGates   Feature = V4
 	MeanRatios        Feature = V4 // private jobs record the ratio of mean prediction to mean label
 	FineSquaredErrors Feature = V4 // evaluations send squared errors with extra precision
 
 	// Privacy
-	FixedSets Feature = V4 // masked jobs sum evaluations and statistics over fixed sets
-	// masked weights are rounded; groups log their largest weight share
-	WeightShares       Feature = V4
-	CalibratedClipping Feature = V4 // the setting privacy.clipping
+	//
+	// FixedSets makes a masked job always sum evaluations and statistics over the same sets of
+	// nodes.
+	FixedSets Feature = V4
+	// WeightShares rounds the nodes' weights in a masked sum. For each group of nodes, it also
+	// records the largest fraction of the sum that can come from a single node.
+	WeightShares Feature = V4
+	// CalibratedClipping adds the job setting privacy.clipping, which can avoid the bias that
+	// gradient clipping causes.
+	CalibratedClipping Feature = V4
 	PrivateCodec       Feature = V4 // the adaptive codec quantises private updates more finely
-	NamedWriteOffs     Feature = V4 // after a restore, the log names each node charged for lost rounds
-	ConfirmationGaps   Feature = V4 // erasure confirmations list rows that may not have been erased
+	// NamedWriteOffs applies when a restore from backup has lost rounds of a private job. The audit
+	// log then lists each node whose privacy budget is charged for those rounds.
+	NamedWriteOffs   Feature = V4
+	ConfirmationGaps Feature = V4 // erasure confirmations list rows that may not have been erased
 
 	// Cluster
-	Measurements     Feature = V4 // commands include the time and traffic of rounds
+	//
+	// Measurements records the duration and the network traffic of rounds in the Raft log.
+	Measurements     Feature = V4
 	NodeConditions   Feature = V4 // nodes report their health whenever it changes
 	CoordinatorMoves Feature = V4 // a coordinator can change its address
 )
@@ -117,11 +194,17 @@ const (
 // Features of version 5.
 const (
 	// Privacy
-	// each table records its fixed sets and the nodes that sent unmasked data
-	TableHistory    Feature = V5
-	PrivateLineage  Feature = V5 // new private jobs do not build on non-private releases
-	SwitchToMasking Feature = V5 // a job update or a pause can add protection to an unmasked job
+	//
+	// TableHistory makes the coordinators record two things for each table: the fixed sets that its
+	// masked jobs use, and the nodes that have sent unmasked data from it.
+	TableHistory   Feature = V5
+	PrivateLineage Feature = V5 // new private jobs do not build on non-private releases
+	// SwitchToMasking lets a job update turn on secure aggregation for an unmasked job. It also
+	// lets a job be paused because its job file now asks for stronger privacy protection.
+	SwitchToMasking Feature = V5
 
 	// Cluster
-	ReasonCodes Feature = V5 // the log and the state store a code with each job's reason
+	//
+	// ReasonCodes stores a machine-readable code with the message that explains a job's state.
+	ReasonCodes Feature = V5
 )

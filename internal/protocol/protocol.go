@@ -15,7 +15,7 @@ package protocol
 
 // The protocol versions. Outside this package, only tests refer to them by number.
 const (
-	V1 = 1 // commit 9dce6c9; its messages have no version field
+	V1 = 1 // V1 is the protocol of commit 9dce6c9. Its messages have no version field.
 	V2 = 2 // commit eccf927
 	V3 = 3 // commit 60732f94
 	V4 = 4 // commit 4fc93bbf
@@ -41,8 +41,9 @@ func (f Feature) In(version uint32) bool { return version >= f.Version() }
 // Version returns the oldest version that has the feature.
 func (f Feature) Version() uint32 { return uint32(f) }
 
-// NeededIf returns the feature's version if the feature is used, and Oldest otherwise. The maximum
-// of several results is the version that a job or a model requires.
+// NeededIf returns the protocol version that introduced the feature if used is true, and Oldest
+// otherwise. To find the version that a job or a model requires, call NeededIf for each feature and
+// take the maximum.
 func (f Feature) NeededIf(used bool) uint32 {
 	if used {
 		return f.Version()

@@ -1,8 +1,8 @@
 package reasons
 
 // Reasons why a node declines a task. Coordinators see these reasons, so they must reveal nothing
-// about any row that secure aggregation or differential privacy protects. The most that they reveal
-// about the number of rows is that it is below the job's minimum.
+// about rows that are protected by secure aggregation or differential privacy. About the number of
+// rows, they may reveal only that it is below the job's minimum.
 const (
 	TaskFailed          Code = "TASK_FAILED"
 	Stopped             Code = "STOPPED"
@@ -172,7 +172,9 @@ const UnknownField Code = "UNKNOWN_FIELD"
 
 // Warning identifies a validation warning. A table stores it together with the warning's text.
 type Warning struct {
-	Code   Code   `json:"code,omitempty"`   // empty if no behaviour depends on the kind of warning
+	// Code is the kind of warning. It is set only for the kinds that the program has to recognise
+	// later.
+	Code   Code   `json:"code,omitempty"`
 	Column string `json:"column,omitempty"` // empty if the warning is about whole rows
 }
 

@@ -10,7 +10,9 @@ import (
 // those that replaying the log must reproduce exactly. This is the only file that inspects the text
 // of a message. To change the text that users see, edit texts.go.
 
-// frozen holds the sentences that are stored and transmitted, with %s for each argument.
+// frozen maps reason codes to the sentences that are stored on disk and sent to other machines.
+// Their wording must never change, because older versions of choir depend on it. Each %s is
+// replaced by an argument of the reason.
 var frozen = map[Code]string{
 	TrainingDiverged: "its training diverged",
 
@@ -82,7 +84,8 @@ var frozen = map[Code]string{
 	AwaitsEnrolment: "it waits for a coordinator to enrol it: %s",
 }
 
-// Sentences in a job's status that the CLI of every version compares literally.
+// These sentences appear in a job's status. Every version of the CLI recognises them by their exact
+// text, so they must not change.
 const (
 	RunIsDue  = "it is due"
 	TrialLost = "after the lost trial, the job goes on with the rows that its release learnt from"
@@ -141,8 +144,9 @@ func legacyMatches(sentence string, code Code) bool {
 		phrases[code] != "" && strings.Contains(sentence, phrases[code])
 }
 
-// withLegacyPhrase appends the phrase that older versions search for, if the sentence lacks it.
-// This happens when the phrase used to come from an error text that has since been reworded.
+// withLegacyPhrase makes sure that older versions of choir can recognise a reason. They search the
+// reason's sentence for a fixed phrase. If the phrase is missing, because an error text in the
+// sentence has been reworded, withLegacyPhrase appends it in parentheses.
 func withLegacyPhrase(sentence string, code Code) string {
 	if strings.Contains(sentence, phrases[code]) {
 		return sentence
@@ -164,9 +168,9 @@ func DecodeReply(sentence string) Code {
 	return ""
 }
 
-// DecodeWarning identifies a validation warning that was stored without a code. It recognises only
-// the given column names, because a name may contain any separator and so cannot be parsed out of
-// the text.
+// DecodeWarning recovers the kind and the column of a validation warning that was stored as text
+// only. A column name may contain any character, so it cannot be parsed out of the text.
+// DecodeWarning searches the text for each of the given column names instead.
 func DecodeWarning(text string, columns iter.Seq[string]) (w Warning) {
 	for column := range columns {
 		if len(column) > len(w.Column) && strings.Contains(text, ": column "+column+": ") {

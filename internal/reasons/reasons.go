@@ -35,8 +35,9 @@ const list Code = "LIST"
 type Reason struct {
 	Code Code      `json:",omitempty"` // empty for plain text
 	Args []*Reason `json:",omitempty"` // plain texts, or the reasons that caused this one
-	// Text is the plain text, or the sentence with which the reason was received or stored. It is
-	// shown if this version of choir does not recognise the code.
+	// Text is the whole message of a reason that has no code. For a reason that was received or
+	// loaded, it is the sentence that came with the code. That sentence is shown if this version of
+	// choir does not recognise the code.
 	Text string `json:",omitempty"`
 }
 
@@ -94,8 +95,8 @@ func (r *Reason) String() string {
 	return r.render(cmp.Or(texts[r.Code], frozen[r.Code]), (*Reason).String)
 }
 
-// Sentence returns the text to store or transmit together with the code. Older versions can parse
-// it, regardless of the wording that String uses.
+// Sentence returns the text to store or transmit together with the code. It keeps the wording that
+// older versions of choir can parse, so it may differ from the text that String shows to users.
 func (r *Reason) Sentence() string {
 	switch {
 	case r == nil:

@@ -16,8 +16,8 @@ var texts = map[Code]string{
 		"the node",
 	TablesOnly:     "the node's trainer may read only the node's tables",
 	MaskingRefused: "%s",
-	// This text does not guarantee that the trainer's output is available. The reason is kept
-	// longer than the output, and a coordinator may never have received the output.
+	// The message says "if" because choir job show may not have the trainer's output. Coordinators
+	// keep the output for less time than this message, and may never have received it.
 	TrainerFailedShared: "the node's trainer failed; see the node's log, or run choir job show as " +
 		"an operator (it shows the trainer's last output if a coordinator received it)",
 
@@ -99,7 +99,8 @@ var texts = map[Code]string{
 	NotReady: "not ready: %s",
 	NoLeader: "not ready: %s",
 
-	// The remaining codes also have a frozen sentence, which is the one that is stored and sent.
+	// The texts below are used only for display. Each of these codes also has a fixed sentence in
+	// legacy.go, which is stored and sent to other machines instead.
 	TrainingDiverged: "the node's training diverged",
 	NoTable:          "the node has no table %s",
 	NoColumn:         "the node's table %s has no column %s",

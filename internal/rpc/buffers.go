@@ -17,9 +17,9 @@ type sizeClass struct {
 	free sync.Pool // holds *[]byte values whose capacity is size
 }
 
-// newBufferPool returns a pool with several size classes. They fit small messages, HTTP/2 frames,
-// read and write buffers, half chunks and whole chunks. The chunk classes include the message
-// overhead.
+// newBufferPool returns a pool with buffers of several sizes. The sizes fit small messages, HTTP/2
+// frames, a connection's read and write buffers, and messages with ChunkBytes or half as many bytes
+// of data. The last two sizes include 4 KiB for the rest of the message.
 func newBufferPool() bufferPool {
 	var b bufferPool
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 32 << 10, ChunkBytes/2 + 4<<10,

@@ -83,7 +83,8 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return c.CodecV2.Unmarshal(data, v)
 }
 
-// merge decodes the fields that follow the chunk into m.
+// merge decodes the remainder of a protobuf message (rest) into m. It keeps the fields that are
+// already set in m, such as the data chunk that was decoded first.
 func merge(m proto.Message, rest []byte) error {
 	return proto.UnmarshalOptions{Merge: true}.Unmarshal(rest, m)
 }

@@ -82,7 +82,7 @@ func (h recordingCredentials) Clone() credentials.TransportCredentials {
 func (c *dialRecorder) withCause(err error) error {
 	s, ok := status.FromError(err)
 	if err == nil || !ok {
-		return err // not a gRPC status, for example io.EOF
+		return err // There is no gRPC text to remove: err is nil or an ordinary error such as io.EOF.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +110,8 @@ func (c *dialRecorder) stream(ctx context.Context, desc *grpc.StreamDesc, conn *
 	return &causeStream{s, c}, nil
 }
 
-// causeStream is a client stream that passes its errors through dialRecorder.withCause.
+// causeStream is a client stream that removes gRPC's additional text from its errors. If the
+// connection failed, the errors report the cause of that failure.
 type causeStream struct {
 	grpc.ClientStream
 	connector *dialRecorder

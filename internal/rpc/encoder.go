@@ -33,7 +33,9 @@ func PutEncoder(
 			progress(uint64(done), uint64(len(file)))
 		}
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, CloseAndRecv returns the real error
+	// Send returns io.EOF if the server has ended the stream. CloseAndRecv below then returns the
+	// server's actual error.
+	if err != nil && !errors.Is(err, io.EOF) {
 		return false, err
 	}
 	reply, err := stream.CloseAndRecv()

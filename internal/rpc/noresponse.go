@@ -45,9 +45,12 @@ func DialOnce(address string, dial Dialer, config *tls.Config,
 
 // callTracker records how far the current call progressed.
 type callTracker struct {
-	mu        sync.Mutex // guards the fields below
-	cause     error      // see NoResponseError
-	gotStatus bool       // the call's status came from the server
+	mu sync.Mutex // guards the fields below
+	// cause is the error to report if the server does not respond. It is the certificate's
+	// verification error, or ErrClosed if the certificate was valid, or nil if no certificate has
+	// been seen.
+	cause     error
+	gotStatus bool // the call's status came from the server
 }
 
 // wrapTLS returns a copy of config that also records whether the server's certificate was valid.
@@ -60,7 +63,9 @@ func (o *callTracker) wrapTLS(config *tls.Config) *tls.Config {
 		defer o.mu.Unlock()
 		o.cause = err
 		if err == nil {
-			o.cause = ErrClosed // reported only if no response follows
+			// The certificate is valid. If the call still gets no response, report that the server
+			// closed the connection.
+			o.cause = ErrClosed
 		}
 		return err
 	}
@@ -115,7 +120,8 @@ func (o *callTracker) stream(
 	return &explainedStream{s, o}, nil
 }
 
-// explainedStream is a client stream that passes its receive errors through callTracker.explain.
+// explainedStream is a client stream that returns a *NoResponseError when receiving fails without a
+// response from the server.
 type explainedStream struct {
 	grpc.ClientStream
 	call *callTracker

@@ -26,8 +26,9 @@ func Parts(t *choirv1.Task) []*choirv1.Task {
 	return []*choirv1.Task{{Job: t.Job}, {Keys: t.Keys}}
 }
 
-// OmitParts removes from the task t each part whose digest the node has listed as cached (known).
-// It returns the digests of the removed parts.
+// OmitParts shrinks a task by removing the job specification and the keys if the node has already
+// cached them. The argument "known" lists the digests of what the node has cached. OmitParts
+// returns the digests of the parts that it removed.
 func OmitParts(t *choirv1.Task, known [][]byte) (omitted [][]byte) {
 	if known = known[:min(len(known), MaxKnown)]; len(known) == 0 {
 		return nil

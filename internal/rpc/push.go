@@ -42,7 +42,9 @@ func Push(
 		err = stream.Send(&choirv1.PushRequest{Body: &choirv1.PushRequest_Model{Model: part}})
 		part = &choirv1.BlobChunk{}
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, CloseAndRecv returns the real error
+	// Send returns io.EOF if the server has ended the stream. CloseAndRecv below then returns the
+	// server's actual error.
+	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	return stream.CloseAndRecv()
@@ -67,8 +69,8 @@ func jobMessages(job *choirv1.SubmitJobRequest) []*choirv1.PushRequest {
 	return all
 }
 
-// NextOfModel returns the next message of a push, skipping chunks of the validation and public data
-// sets. It appends the skipped chunks to the job's data sets.
+// NextOfModel reads the stream that Push sends, and returns the next message that is not a chunk of
+// the job's validation or public data. It appends any such chunks to job.Validation and job.Public.
 func NextOfModel(
 	stream interface {
 		Recv() (*choirv1.PushRequest, error)

@@ -22,7 +22,9 @@ const (
 	NoRounds      = "NO_ROUNDS"
 	CanaryWorse   = "CANARY_WORSE"   // the canary performs worse than the previous release
 	CanaryUnknown = "CANARY_UNKNOWN" // there are too few predictions to evaluate the canary
-	CanaryNoData  = "CANARY_NO_DATA" // nodes may not report canary counts, so waiting will not help
+	// CanaryNoData means that the canary cannot be evaluated, because nodes are not allowed to
+	// report its results. Waiting longer will not help.
+	CanaryNoData = "CANARY_NO_DATA"
 )
 
 // reasonDomain distinguishes choir's reasons from those of other software.
@@ -38,7 +40,9 @@ func withInfo(err error, info *errdetails.ErrorInfo) error {
 	info.Domain = reasonDomain
 	s, detailErr := status.Convert(err).WithDetails(info)
 	if detailErr != nil {
-		return err // the caller still gets the code and message
+		// The reason could not be attached. Return the original error, which still has its status
+		// code and message.
+		return err
 	}
 	return s.Err()
 }
@@ -100,8 +104,8 @@ func HasCode(err error, code codes.Code) bool {
 // status code and reason are preserved.
 func RemoteError(err error) error {
 	s := status.Convert(err)
-	// Leave the message of a wrapped error alone, because it includes context that the caller
-	// added.
+	// Replace the message with the current wording of the server's reason. Skip this if err wraps
+	// another error, because the message then includes context that the caller added.
 	if p := s.Proto(); p != nil && errors.Unwrap(err) == nil {
 		p.Message = Cause(err).String()
 		s = status.FromProto(p)

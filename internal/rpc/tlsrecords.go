@@ -15,16 +15,20 @@ const maxRecordBytes = 16 << 10
 // call wakes the receiver.
 type RecordBatcher struct {
 	net.Conn
-	pendingBytes atomic.Int64 // plaintext size of the current write; the records are larger
-	buffered     []byte       // guarded by the TLS connection, which writes one record at a time
+	// pendingBytes is the size of the plaintext that is being written to the TLS connection. The
+	// encrypted records add up to slightly more.
+	pendingBytes atomic.Int64
+	// buffered holds the TLS records that have not been sent yet. It needs no lock, because the TLS
+	// connection writes one record at a time.
+	buffered []byte
 }
 
 // Over wraps the TLS connection that runs on top of r, so that r learns the size of each write.
 // Write to the returned connection, not directly to the TLS connection.
 func (r *RecordBatcher) Over(secure net.Conn) net.Conn { return sizeReportingConn{secure, r} }
 
-// Write buffers a TLS record. It flushes the buffer when the record may be the last one of the
-// current write.
+// Write adds a TLS record to the buffer. It sends the buffer once that holds at least as many bytes
+// as the plaintext being written, because no further record may follow.
 func (r *RecordBatcher) Write(record []byte) (int, error) {
 	awaited := int(r.pendingBytes.Load())
 	last := len(r.buffered)+len(record) >= awaited

@@ -24,8 +24,10 @@ var ErrLost = errors.New("is damaged or missing, and has no intact spare copy")
 // Mirrored is a file that is stored twice, as a primary copy and a spare copy. The file does not
 // have to exist. Calls for the same file must not be concurrent.
 type Mirrored struct {
-	Dir  string // the node's directory
-	Name string // path relative to Dir; the base name is authenticated with the contents
+	Dir string // the node's directory
+	// Name is the file's path relative to Dir. Its last element is authenticated with the encrypted
+	// contents, so that one file cannot be substituted for another.
+	Name string
 	Box  *seal.Box
 	// Check validates the contents of an unencrypted file. It is used if Box is nil.
 	Check func(contents []byte) error
@@ -95,11 +97,15 @@ func (f Mirrored) Read() (plain []byte, found bool, err error) {
 			RecordRepair(f.Dir, filepath.Join(SpareDir, f.Name), "copied again")
 		}
 		if !bytes.Equal(first.stored, spare.stored) {
-			_ = f.writeSpare(first.stored) // the next Write reports any error
+			// Bring the spare copy up to date. A failure is ignored here because the read
+			// succeeded; the next call of Write reports it.
+			_ = f.writeSpare(first.stored)
 		}
 		return first.plain, true, nil
 	case first.err == nil && spare.intact:
-		if writeWithDir(f.Path(), spare.stored) == nil { // on failure, keep reading from the spare copy
+		// The primary copy is damaged or missing, so restore it from the spare copy. Even if that
+		// fails, the spare copy's contents are returned.
+		if writeWithDir(f.Path(), spare.stored) == nil {
 			RecordRepair(f.Dir, f.Name, "restored from its spare")
 		}
 		return spare.plain, true, nil

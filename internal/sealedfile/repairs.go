@@ -40,14 +40,14 @@ func RecordRepair(dir, file, how string) {
 
 // Repairs returns the repairs of the last 30 days, sorted by file. It deletes older records.
 func Repairs(dir string) (all []Mended) {
-	// on most nodes the directory does not exist
+	// The error is ignored because the directory exists only on nodes that have repaired a file.
 	entries, _ := os.ReadDir(filepath.Join(dir, RepairsDir))
 	for _, e := range entries {
 		path := filepath.Join(dir, RepairsDir, e.Name())
 		note, err := os.ReadFile(path)
 		var m Mended
 		if err != nil || json.Unmarshal(note, &m) != nil {
-			continue // the record may still be being written
+			continue // Skip an unreadable record, which may still be in the process of being written.
 		}
 		if time.Since(m.Time) > repairRetention {
 			_ = os.Remove(path)

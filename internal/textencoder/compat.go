@@ -118,8 +118,9 @@ const (
 	splitterKeys = "type pretokenizers replacement str_rep add_prefix_space prepend_scheme split"
 )
 
-// moduleKeys lists the known keys in the config.json of each module: Transformer (which has none of
-// its own), Pooling and Normalize.
+// moduleKeys lists the known keys in the config.json of each sentence-transformers module. The
+// three elements are for the Transformer, Pooling and Normalize modules. The first is empty,
+// because the Transformer module has no keys of its own.
 var moduleKeys = []string{"",
 	`embedding_dimension word_embedding_dimension include_prompt pooling_mode pooling_mode_cls_token
 	pooling_mode_mean_tokens pooling_mode_max_tokens pooling_mode_mean_sqrt_len_tokens

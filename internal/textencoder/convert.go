@@ -76,8 +76,8 @@ func convertWeights(folder fs.FS, d *encoderConfig) (*weightConverter, error) {
 	return w, nil
 }
 
-// get returns the leading rows of the named tensor as float32; the rows argument sets how many. The
-// tensor's other dimensions must equal the shape argument. get returns nil after an error.
+// get returns tensor[:rows] of the named tensor, converted to float32. The tensor's remaining
+// dimensions must match the given shape. Once an error has been recorded in w.err, get returns nil.
 func (w *weightConverter) get(name string, rows int, shape ...int) []float32 {
 	t, has := w.from[name]
 	if !has {
@@ -131,8 +131,9 @@ func (w *weightConverter) norm(name, from string) {
 	}
 }
 
-// dense merges the source model's layers that the from argument lists into one dense layer, and
-// writes that layer. Its output is the concatenation of their outputs.
+// dense writes one fully connected layer to the encoder file. The last arguments name one or more
+// layers of the source model. They are merged into a single layer whose output is the concatenation
+// of their outputs.
 func (w *weightConverter) dense(name string, inputs, outputs int, from ...string) {
 	var weights, bias []float32
 	for _, one := range from {
@@ -186,10 +187,10 @@ func (w *weightConverter) file() ([]byte, error) {
 	return file, err
 }
 
-// alignedParts encodes the tensors as a safetensors file, which it returns as byte slices to
-// concatenate. The packed int8 weights must start on cache-line boundaries. Tensors whose size is a
-// multiple of a cache line therefore come first, and the header is padded by appending spaces to
-// the description.
+// alignedParts encodes the tensors as a safetensors file, and returns the file as byte slices to
+// concatenate. The packed int8 weights must start on cache-line boundaries. To achieve this, it
+// puts the tensors whose size is a multiple of a cache line first. It also pads the header to such
+// a multiple, by appending spaces to the description in the metadata.
 func alignedParts(description string, all []safetensors.Tensor) ([][]byte, error) {
 	const line = 64
 	safetensors.Align(all)

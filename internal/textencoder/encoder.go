@@ -51,7 +51,8 @@ type encoderConfig struct {
 
 	Pooling string `json:"pooling"`          // mean, cls or max
 	Prompt  string `json:"prompt,omitempty"` // prepended to each text
-	// whether pooling excludes the prompt's tokens
+	// SkipPrompt is true if the prompt's tokens are excluded when the token vectors are pooled into
+	// one vector.
 	SkipPrompt bool          `json:"skip_prompt,omitempty"`
 	Lower      bool          `json:"lower,omitempty"` // whether texts are lower-cased first
 	Tokeniser  tokens.Config `json:"tokeniser"`
@@ -67,13 +68,14 @@ const (
 	Float32 Precision = "float32"
 )
 
-// maxVersion is the newest version of the encoder file format. Version 2 adds tokens.Spaces.
+// maxVersion is the newest version of the encoder file format. Version 2 adds the tokeniser's
+// white-space settings (tokens.Spaces).
 const maxVersion = 2
 
-// minVersion returns the oldest file format version that can describe the encoder. An encoder that
-// uses newer JSON keys needs a higher format version: older versions of choir would otherwise
-// ignore those keys and misread the file. Other encoders keep the old format version, so their
-// digests do not change.
+// minVersion returns the oldest file format version that can describe the encoder. If the encoder
+// uses settings that were added in version 2, the file must declare version 2. Otherwise older
+// versions of choir would ignore those settings and misread the file. All other encoders stay at
+// version 1, so that the digests of their files do not change.
 func (d *encoderConfig) minVersion() int {
 	if d.Tokeniser.Spaces != (tokens.Spaces{}) {
 		return 2

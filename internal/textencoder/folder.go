@@ -156,10 +156,13 @@ func (d *encoderConfig) readModules(folder fs.FS) error {
 	}
 	var kinds []string
 	for _, m := range modules {
-		if strings.HasPrefix(m.Type, "sentence_transformers.") { // other types are custom code
+		// Shorten the names of the library's own modules. Any other module is custom code; it keeps
+		// its full name and is rejected below.
+		if strings.HasPrefix(m.Type, "sentence_transformers.") {
 			m.Type = m.Type[strings.LastIndex(m.Type, ".")+1:]
 		}
-		kinds = append(kinds, strings.Trim(strconv.Quote(m.Type), `"`)) // escape for the terminal
+		// The name may be printed in an error message, so escape its control characters.
+		kinds = append(kinds, strings.Trim(strconv.Quote(m.Type), `"`))
 	}
 	defaults := []string{"Transformer", "Pooling", "Normalize"}
 	if !slices.Equal(kinds, defaults) && !slices.Equal(kinds, defaults[:2]) || modules[0].Path != "" {
@@ -185,7 +188,7 @@ func (d *encoderConfig) readModules(folder fs.FS) error {
 	}
 	slices.Sort(modes)
 	d.Pooling = strings.TrimSuffix(strings.TrimSuffix(strings.Join(modes, " and "), "_tokens"),
-		"_sqrt_len") // mean_sqrt_len gives the same direction as mean
+		"_sqrt_len") // mean_sqrt_len pooling differs from mean only in scale, so treat it as mean
 	d.Pooling = cmp.Or(d.Pooling, "mean")
 	d.SkipPrompt = pooling["include_prompt"] == false
 	return nil

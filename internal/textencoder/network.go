@@ -9,8 +9,10 @@ import (
 
 // network holds BERT's weights. Its slices point into the encoder file.
 type network struct {
-	words     embeddingTable
-	positions []float32 // position embeddings plus the embedding of the first token type
+	words embeddingTable
+	// positions holds an embedding for each token position. BERT's embedding for token type 0 has
+	// already been added to each of them.
+	positions []float32
 	norm      norm
 	blocks    []block
 }
@@ -60,8 +62,9 @@ func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
 	return x
 }
 
-// feedForward updates x, the token vectors of one chunk, in place. It adds the projected attention
-// output, and then applies the feed-forward sublayer.
+// feedForward computes the part of a transformer block that follows self-attention. It updates x,
+// the vectors of up to chunkTokens tokens, in place: it adds the projected attention output, and
+// then applies the feed-forward sublayer.
 func (b *block) feedForward(x []float32, attention kernel.Matrix, d *encoderConfig, s *scratch) {
 	rows := len(x) / d.Dim
 	b.attentionOut.apply(s.y, attention, rows, s)

@@ -41,8 +41,8 @@ func scratchBytes(d *encoderConfig, tokens int) int64 {
 	return int64(bytes)
 }
 
-// reserve grows the buffers to hold at least n tokens. To avoid repeated reallocation, it allocates
-// either one chunk or the maximum number of tokens.
+// reserve grows the buffers to hold at least n tokens. To avoid repeated reallocation, it uses only
+// two capacities: chunkTokens, and the encoder's maximum number of tokens.
 func (s *scratch) reserve(d *encoderConfig, n int) {
 	if n <= s.tokens {
 		return

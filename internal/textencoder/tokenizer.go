@@ -22,9 +22,11 @@ type tokenizerConfig struct {
 // bertSettings holds the settings from which the transformers library's BertTokenizer builds its
 // normaliser. BertTokenizer ignores the normaliser in tokenizer.json.
 type bertSettings struct {
-	Lower   bool  `json:"do_lower_case"`
-	Chinese bool  `json:"tokenize_chinese_chars"`
-	Strip   *bool `json:"strip_accents"` // if nil, the value of Lower is used
+	Lower   bool `json:"do_lower_case"`
+	Chinese bool `json:"tokenize_chinese_chars"`
+	// Strip is true if accents are removed. If it is nil, accents are removed only if Lower is
+	// true.
+	Strip *bool `json:"strip_accents"`
 }
 
 func readTokenizerConfig(folder fs.FS) (tokenizerConfig, error) {
@@ -101,8 +103,9 @@ func fromVocabulary(folder fs.FS) ([]byte, error) {
 	}
 	named := func(kind, id string) object { return object{kind: object{"id": id}} }
 	return json.Marshal(object{
-		"added_tokens":  added,
-		"normalizer":    object{"type": "BertNormalizer"}, // tokeniserConfig supplies the settings
+		"added_tokens": added,
+		// The normaliser's options are omitted here, because tokeniserConfig sets them later.
+		"normalizer":    object{"type": "BertNormalizer"},
 		"pre_tokenizer": object{"type": "BertPreTokenizer"},
 		"model":         object{"type": "WordPiece", "unk_token": special[0], "vocab": ids},
 		"post_processor": object{"type": "TemplateProcessing",

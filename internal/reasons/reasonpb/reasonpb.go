@@ -14,7 +14,7 @@ func Encode(r *reasons.Reason) (sentence string, cause *choirv1.Reason) {
 		return "", nil
 	}
 	cause = toProto(r)
-	cause.Text = "" // already sent as the sentence
+	cause.Text = "" // The text is returned separately as the sentence, so do not send it twice.
 	return r.Sentence(), cause
 }
 
@@ -38,7 +38,8 @@ type Message interface {
 // Of returns the reason in a message.
 func Of(m Message) *reasons.Reason { return Decode(m.GetReason(), m.GetCause()) }
 
-// Trouble returns the reason in a message with the fields trouble and trouble_cause.
+// Trouble returns the problem that a node or a coordinator reports in a protobuf message. It reads
+// the text from the field "trouble" and the code from the field "trouble_cause".
 func Trouble(m interface {
 	GetTrouble() string
 	GetTroubleCause() *choirv1.Reason

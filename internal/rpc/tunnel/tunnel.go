@@ -97,7 +97,9 @@ func sendConnect(conn net.Conn, proxy *url.URL, address string) error {
 	case reply.StatusCode != http.StatusOK:
 		return fmt.Errorf("the proxy responded with %q; check that it allows CONNECT to this port",
 			reply.Status)
-	case reader.Buffered() > 0: // the server cannot have sent this: in TLS, the client sends first
+	// More bytes arrived after the proxy's response. They cannot come from the coordinator, because
+	// a TLS server sends nothing until the client has started the handshake.
+	case reader.Buffered() > 0:
 		return errors.New("the proxy sent unexpected data after its response to CONNECT")
 	}
 	return nil

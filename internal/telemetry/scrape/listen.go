@@ -33,8 +33,8 @@ type Config struct {
 // guessed.
 const minTokenLength = 16
 
-// Check returns an error for the first field that is missing or invalid. The error refers to the
-// field as a setting in the Metrics section.
+// Check returns an error for the first field that is missing or invalid. The error names the field
+// by its path in the configuration, such as Metrics.Listen.
 func (c Config) Check() error {
 	switch {
 	case c == Config{}:
@@ -63,9 +63,9 @@ type Server struct {
 	http     *http.Server
 }
 
-// Listen opens the metrics port. It reads the token and the TLS key with the given function
-// (private), which must reject a file that other users can read. It returns a nil Server for the
-// zero Config.
+// Listen opens the metrics port. It returns a nil Server for the zero Config. The last parameter is
+// a function that reads the token file and the TLS key file. That function must reject a file that
+// other users can read.
 func Listen(
 	c Config, r *prometheus.Registry, private func(path string) ([]byte, error),
 ) (*Server, error) {

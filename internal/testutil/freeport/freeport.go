@@ -14,11 +14,13 @@ import (
 // next counts the ports tried so far.
 var next atomic.Int32
 
-// claims holds the UDP sockets that claim opened, so that they stay open.
+// claims holds the UDP sockets that reserve port numbers for this process. Keeping a reference to
+// each socket stops the garbage collector from closing it.
 var claims sync.Map
 
-// claim reserves a number by binding that UDP port until the process exits. This stops concurrently
-// running tests of other packages from using the same number.
+// claim tries to reserve a port number for this process, and reports whether it succeeded. It binds
+// the UDP port with that number until the process exits. Tests of other packages, which run
+// concurrently, do the same and therefore never choose the same TCP port.
 func claim(number int) bool {
 	c, err := net.ListenPacket("udp", "127.0.0.1:"+strconv.Itoa(number))
 	if err == nil {

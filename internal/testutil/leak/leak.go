@@ -37,7 +37,9 @@ const raftWaiter = "choir.example/coordinator/internal/cluster.await[...].func1"
 // memberlist's goroutines time to exit. They exit after their current probe, which takes up to a
 // second, or several seconds if many probes have failed.
 func leakedGoroutines() (err error) {
-	for range 60 { // Find itself waits for about a second
+	// No sleep is needed between attempts, because goleak.Find waits for about a second before it
+	// fails.
+	for range 60 {
 		if err = goleak.Find(goleak.IgnoreAnyFunction(raftWaiter)); err == nil {
 			return nil
 		}

@@ -23,8 +23,8 @@ func TrackSources(t testing.TB, packages ...string) {
 		t.Fatalf("go list: %v", err)
 	}
 	for path := range strings.Lines(string(out)) {
-		// When a test opens a directory, the test cache records the size and modification time of
-		// each entry.
+		// Open the source directory only to make Go's test cache track it. The cache records the
+		// size and modification time of every file in a directory that a test opens.
 		f, err := os.Open(strings.TrimSuffix(path, "\n"))
 		if err != nil {
 			t.Fatal(err)

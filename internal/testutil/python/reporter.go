@@ -1,9 +1,10 @@
 package python
 
-// Reporter is a trainer script that implements the trainer protocol directly and uses its own data.
-// Node n, where n is its partition-id setting plus 1, has n examples. The script reports no count
-// of correct predictions, and reports a metric "f1" of n times the job's "factor" setting. Only the
-// first node reports the metric "alone".
+// Reporter is a trainer script for testing custom metrics. It implements the trainer protocol
+// directly and does not read the node's data. With n = partition-id + 1 (from the node's settings),
+// it reports n examples and a metric "f1" equal to n times the job setting "factor". Only the node
+// with n = 1 also reports a metric named "alone". The script does not report how many predictions
+// were correct.
 const Reporter = `
 import choir, json, socket, sys
 if "--save" in sys.argv:

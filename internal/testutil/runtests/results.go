@@ -33,7 +33,9 @@ type results struct {
 type outcomes map[string]*outcome
 
 type outcome struct {
-	action string // the latest action other than "output"
+	// action is the Action field of the test's latest event, such as "run" or "pass". Output events
+	// are ignored.
+	action string
 	output strings.Builder
 }
 
@@ -58,7 +60,9 @@ func (r *results) add(e event) {
 	if !strings.HasPrefix(e.Output, "=== ") && !strings.HasPrefix(e.Output, "--- ") {
 		o.output.WriteString(r.builds[e.FailedBuild] + e.Output)
 	}
-	if e.Action != "output" && o.action != "fail" { // with -count, any failure fails the test
+	// With -count, a test runs several times. Once one run has failed, later runs must not
+	// overwrite that result.
+	if e.Action != "output" && o.action != "fail" {
 		o.action = e.Action
 	}
 	if e.Test == "" && (e.Action == "pass" || e.Action == "fail") {
@@ -90,7 +94,9 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 			if output != "" || !tests.hasFailedSubtest(name) {
 				fail(name, output)
 			}
-		case "run", "cont": // a benchmark has no final event even if it passes
+		// The test started but reported no result. Either the test binary exited early, or this is
+		// a benchmark, which reports no result even if it passes.
+		case "run", "cont":
 			if own.action == "fail" {
 				fail(name, "the test was still running when the test binary "+
 					"exited\n"+output+own.output.String())

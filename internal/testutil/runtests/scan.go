@@ -19,13 +19,14 @@ import (
 
 // A test is a top-level test or fuzz target that refers to at least one tier.Suite.
 type test struct {
-	pkg, name string // for example ./node/store and TestRepair
+	pkg, name string // package directory and function name, such as ./node/store and TestRepair
 	suites    []tier.Suite
 }
 
 var (
 	testName = regexp.MustCompile(`^(Test|Fuzz)($|[^a-z])`)
-	// bypass matches calls that could keep a test from running in any tier.
+	// bypass matches calls that tests must not use, such as t.Skip, testing.Short and flag
+	// definitions. With them, a test could be skipped in every tier without anyone noticing.
 	bypass = regexp.MustCompile(`^(testing\.Short|\w*\.Skip(f|Now)?|` +
 		`flag\.(Bool|Duration|Float|Func|Int|Lookup|String|Text|Uint|Var)\w*)$`)
 )
@@ -101,8 +102,9 @@ func (s *scanner) file(name string) error {
 	return nil
 }
 
-// emulated matches the tests that are built only for other platforms and that the CI stages named
-// arm and windows run. Its input is a file name and a test name, separated by a space.
+// emulated matches the ARM and Windows tests that CI runs in its "arm" and "windows" stages,
+// although the ordinary Linux build excludes them. It is matched against a file name and a test
+// name, separated by a space.
 var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64_test\.go|` +
 	`internal/platform/power/\w+_windows_test\.go|` +
 	`(node/store/internal/engine|privacy/seal)/\w+_windows_test\.go TestWindows)`)

@@ -31,12 +31,14 @@ type Traffic struct{ Up, Down, Connections int }
 // Link is the network link of one machine, shared by all its connections. The zero value is ready
 // to use.
 type Link struct {
-	mu         sync.Mutex // guards the fields below
-	shape      Shape
-	traffic    Traffic
-	idleAt     [2]time.Time // when each direction finishes sending its queued packets
-	downUntil  time.Time    // end of the current outage
-	blackholes atomic.Int64 // number of calls to Blackhole
+	mu        sync.Mutex // guards the fields below
+	shape     Shape
+	traffic   Traffic
+	idleAt    [2]time.Time // when each direction finishes sending its queued packets
+	downUntil time.Time    // end of the current outage
+	// blackholes counts the calls to Blackhole. A connection drops all its data once this count
+	// differs from the value at the connection's start.
+	blackholes atomic.Int64
 	cuts       map[net.Conn]context.CancelFunc
 }
 
@@ -133,8 +135,8 @@ func (l *Link) send(
 	}
 }
 
-// reserve schedules a packet for sending. It returns the time when the packet has been sent and the
-// propagation delay after that.
+// reserve queues a packet of the given size on the link (direction 0 is up, 1 is down). It returns
+// the time at which the packet will have been sent, and how long the packet then takes to arrive.
 func (l *Link) reserve(direction, bytes int) (sent time.Time, delay time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -26,8 +26,10 @@ import (
 var running sync.Map
 
 type state struct {
-	seed    uint64
-	streams sync.Map // maps a name to an *atomic.Uint64 that counts its streams
+	seed uint64
+	// streams counts how many random streams Reader has created for each name. The values have type
+	// *atomic.Uint64.
+	streams sync.Map
 }
 
 func stateOf(t testing.TB) *state {
@@ -52,9 +54,10 @@ func Of(t testing.TB) uint64 {
 	return stateOf(t).seed
 }
 
-// Reader returns a deterministic replacement for crypto/rand.Reader. The stream depends on the
-// seed, the test, the name and the number of earlier streams with that name. As a result, nodes and
-// coordinators do not affect each other's streams, and none repeats a key or nonce after a restart.
+// Reader returns a deterministic replacement for crypto/rand.Reader. Its bytes depend on the seed,
+// the test, the given name and the number of earlier calls with that name. Nodes and coordinators
+// with different names therefore do not affect each other's random numbers. A restarted one gets
+// new random numbers, so it does not repeat a key or nonce.
 func Reader(t testing.TB, name string) io.Reader {
 	t.Helper()
 	return stateOf(t).stream(t.Name(), name)

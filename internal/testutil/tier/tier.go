@@ -121,8 +121,9 @@ func (s Suite) Require(t testing.TB) {
 	}
 }
 
-// Size is like the package-level Size, for a test that does more work when the suite is enabled. It
-// passes the enabled argument to Size if the suite is enabled, and the disabled argument otherwise.
+// Size returns the main size parameter, such as the number of rows, of a test that does more work
+// when the suite is enabled. It returns CHOIR_TEST_SIZE if that is set. Otherwise it returns the
+// second argument if the suite is enabled, and the first argument if not.
 func (s Suite) Size(disabled, enabled int) int {
 	if s.Enabled() {
 		return Size(enabled)

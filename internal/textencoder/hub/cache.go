@@ -29,7 +29,9 @@ type cachedModel struct {
 	name     string // OWNER/MODEL, without the revision
 	revision string
 	dir      string
-	commit   string // empty until resolved from the name, the cache or the hub
+	// commit is the git commit of the model's revision. It is empty until it has been found in the
+	// model name or the cache, or reported by the hub.
+	commit   string
 	client   *http.Client
 	progress func(done, total uint64)
 	waited   time.Duration // total time spent waiting between retries
@@ -110,8 +112,9 @@ func createIfAbsent(path, content string) error {
 	return cmp.Or(err, f.Close())
 }
 
-// ensureOptionalFile is like ensureFile for a file that a model may not have. If the hub has no
-// such file, a marker in the cache records its absence.
+// ensureOptionalFile downloads a file that the model may not have, unless the file is already
+// cached. If the hub has no such file, it records this with a marker file in the cache, so that
+// later calls need no request.
 func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error {
 	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
 	if filepath.IsLocal(file) && exists(mark) && !m.hasFile(file) {
@@ -119,7 +122,9 @@ func (m *cachedModel) ensureOptionalFile(ctx context.Context, file string) error
 	}
 	err := m.ensureFile(ctx, file)
 	if errors.Is(err, fs.ErrNotExist) {
-		_ = createIfAbsent(mark, "") // on failure, the next call queries the hub again
+		// Record that the model has no such file. If the marker cannot be written, the next call
+		// simply queries the hub again.
+		_ = createIfAbsent(mark, "")
 	}
 	return err
 }
@@ -146,7 +151,8 @@ func (m *cachedModel) ensureFile(ctx context.Context, file string) error {
 	if err == nil || damaged || errors.Is(err, errTooLarge) {
 		return err
 	}
-	// Format err with %v rather than %w, so that the result never matches fs.ErrNotExist.
+	// Format err with %v rather than %w, so that the result never matches fs.ErrNotExist. Callers
+	// would take that to mean that the model has no such file.
 	return fmt.Errorf("%w for %s: %v", ErrUnreachable, file, err)
 }
 
@@ -167,8 +173,9 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 	if exists(link) {
 		return nil
 	}
-	// If the snapshot has a broken link to this blob, the download repairs it. Any other broken
-	// link is in the way of the new file, so report it as a damaged cache.
+	// The cached file (blob) may itself be a symbolic link whose target is gone. Such a link blocks
+	// the download, so report the cache as damaged. If the blob is simply missing, downloading it
+	// also repairs any snapshot link that points to it.
 	if isBrokenLink(blob) {
 		return &DamagedError{Files: []string{e.file}, Paths: []string{blob}}
 	}
@@ -184,10 +191,14 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 		return &DamagedError{Files: []string{e.file}, Paths: []string{link}}
 	case err == nil && os.Symlink(target, link) == nil, exists(link):
 		return nil
-	case existed: // no symlink support; keep the blob, which other snapshots may need
+	// Symbolic links are not supported here. The blob was already cached and other snapshots may
+	// need it, so leave it in place and download a second copy.
+	case existed:
 		return m.download(ctx, e, link)
 	}
-	return os.Rename(blob, link) // no symlink support; move the blob, as Python does
+	// Symbolic links are not supported here, so move the newly downloaded blob into the snapshot,
+	// as Python's huggingface_hub does.
+	return os.Rename(blob, link)
 }
 
 // awaitLock acquires a file lock, waiting while another program downloads the same file.
@@ -195,7 +206,9 @@ func awaitLock(ctx context.Context, path string) (unlock func(), _ error) {
 	for {
 		unlock, err := lockdir.Lock(path)
 		if errors.Is(err, lockdir.ErrUnsupported) {
-			return func() {}, nil // no file locks; the hash check still detects corruption
+			// File locks are not supported here, so continue without one. If concurrent downloads
+			// corrupt the file, the hash check detects it.
+			return func() {}, nil
 		}
 		if !errors.Is(err, lockdir.ErrLocked) {
 			return unlock, err

@@ -60,15 +60,18 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 	defer resp.Body.Close()
 	switch code := resp.StatusCode; {
 	case code == http.StatusOK:
-		have = 0 // the server does not support range requests
+		have = 0 // The server is sending the whole file rather than a range, so write from the start.
 	case code == http.StatusRequestedRangeNotSatisfiable && e.size < 0:
-		e.size = have // assume that the file is complete; the hash check follows
+		// The file's size is unknown, and the server has no bytes beyond those already downloaded.
+		// Assume that the download is complete; the caller verifies its hash.
+		e.size = have
 		return nil
 	case code != http.StatusPartialContent:
 		return &statusError{code, resp.Header}
 	}
 	if e.size < 0 && resp.ContentLength >= 0 {
-		// Check ContentLength on its own first, because the sum could overflow.
+		// Check the file's total size against the limit. ContentLength is checked on its own first,
+		// because have+ContentLength could overflow.
 		if err := cmp.Or(e.checkSize(resp.ContentLength),
 			e.checkSize(have+resp.ContentLength)); err != nil {
 			return err
@@ -81,9 +84,9 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 	})
 }
 
-// receive writes a response body to the partially downloaded file. The have argument is the number
-// of bytes already downloaded, and writing starts there. If the file's size is unknown, the end of
-// the body determines it.
+// receive writes a response body to the partially downloaded file, starting at offset "have", which
+// is the number of bytes already downloaded. If the file's size is not known yet, the file is taken
+// to end where the body ends.
 func (e *fileInfo) receive(body io.Reader, partial string, have int64, progress func(int64)) error {
 	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {

@@ -89,8 +89,8 @@ func Fetch(
 			ErrUnreachable, c.Cache)
 	}
 	defer m.client.CloseIdleConnections()
-	// Record the first download error separately, because textencoder.Check would treat it as a
-	// missing optional file.
+	// failure holds the first download error. It is recorded here because textencoder.Check, which
+	// triggers the downloads, would mistake a failed download for a missing optional file.
 	var failure error
 	need := func(file string) error {
 		if failure != nil {
@@ -108,10 +108,14 @@ func Fetch(
 		err = textencoder.CheckTokeniser(lazyFS{m, need})
 	}
 	if usable && ctx.Err() == nil {
-		return m.snapshot(), failure // if the model is unsupported, Convert reports that later
+		// All required files are cached, so return the directory even if the checks above failed.
+		// If the model is unsupported, textencoder.Convert reports that later.
+		return m.snapshot(), failure
 	}
 	if failure == nil && err != nil && m.hasSnapshot() {
-		failure = Verify(m.snapshot()) // do not report a damaged cache as an unsupported model
+		// The model was rejected, but a corrupt cached file could be the cause. Verify the hashes,
+		// so that a damaged cache is not reported as an unsupported model.
+		failure = Verify(m.snapshot())
 	}
 	if err = cmp.Or(failure, err); err != nil {
 		return "", err

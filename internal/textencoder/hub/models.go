@@ -19,7 +19,8 @@ func IsEnglish(name string) bool {
 	return full != "" && full != Multilingual
 }
 
-// FullName returns the supported model with the same base name, or "" if there is none.
+// FullName returns the OWNER/MODEL name of the supported model whose MODEL part matches that of the
+// given name, ignoring case. It returns "" if there is none.
 func FullName(name string) string {
 	for _, full := range Supported {
 		if strings.EqualFold(path.Base(full), path.Base(name)) {

@@ -37,7 +37,8 @@ func newClient() *http.Client {
 		}
 		switch {
 		case next.Method == http.MethodHead && next.Response.Header.Get("X-Linked-Size") != "":
-			// Do not follow this redirect: it carries the file's metadata, and its target does not.
+			// Do not follow this redirect. The redirect response has the file's metadata in its
+			// headers, and the response from the new location would not.
 			return http.ErrUseLastResponse
 		case len(via) >= 10:
 			return errors.New("too many redirects")
@@ -150,8 +151,8 @@ func parseFileInfo(file string, resp *http.Response) (fileInfo, error) {
 	if linked, err := strconv.ParseInt(h.Get("X-Linked-Size"), 10, 64); err == nil {
 		e.size = linked
 	}
-	// Encoder files are never empty, so treat the size as unknown. A proxy may have reported the
-	// length of the HEAD response itself.
+	// Treat a reported size of 0 as unknown, because an encoder's files are never empty. A proxy
+	// may have reported the length of the empty HEAD response instead of the file's length.
 	if e.size == 0 {
 		e.size = -1
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxRetries = 5 // per request
+	maxRetries = 5 // maximum number of retries of one request
 	// maxWait limits the total time that one Fetch waits between retries. Hugging Face applies its
 	// rate limits in five-minute windows.
 	maxWait = 10 * time.Minute
@@ -46,7 +46,9 @@ func (e *statusError) retryAfter() time.Duration {
 	if date, err := http.ParseTime(after); err == nil {
 		return time.Until(date).Truncate(time.Second) + time.Second
 	}
-	seconds, _ := strconv.ParseUint(after, 10, 32) // 0 if invalid, the maximum value if too large
+	// The error is ignored: ParseUint returns 0 for an invalid number and the maximum value for one
+	// that is too large.
+	seconds, _ := strconv.ParseUint(after, 10, 32)
 	return time.Duration(seconds) * time.Second
 }
 

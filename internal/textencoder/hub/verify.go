@@ -56,9 +56,10 @@ func Verify(folder string) error {
 	return err
 }
 
-// blobOf returns the path of the blob that a snapshot file links to, or "" if there is none. It
-// follows only one link, because a blob may itself link into the shared blob store, whose file
-// names are a different kind of hash.
+// blobOf returns the path of the file in the cache's blobs directory to which the given symbolic
+// link points, or "" if there is none. That file is named after its hash. It may itself be a link
+// into a store shared between models, but blobOf does not follow it, because names in that store
+// use a different kind of hash.
 func blobOf(path string) string {
 	blob := linkTarget(path)
 	dir, hash := filepath.Split(blob)
@@ -74,7 +75,9 @@ func linkTarget(link string) string {
 	if err != nil || filepath.IsAbs(target) {
 		return target
 	}
-	dir, err := filepath.EvalSymlinks(filepath.Dir(link)) // resolve .. from the link's real directory
+	// A relative target may contain "..", so resolve it against the real path of the link's
+	// directory.
+	dir, err := filepath.EvalSymlinks(filepath.Dir(link))
 	if err != nil {
 		return ""
 	}

@@ -49,7 +49,7 @@ type Added struct {
 
 // Tables holds a tokeniser's vocabulary and character map in a flat binary form.
 type Tables struct {
-	Pieces   []byte // all pieces, sorted and concatenated
+	Pieces   []byte // the text of every token in the vocabulary, sorted and concatenated
 	Entries  []byte // for each piece: end offset in Pieces (uint32), id (uint32) and score (float64)
 	Charsmap []byte // SentencePiece's precompiled normaliser; may be empty
 }
@@ -119,8 +119,9 @@ func (t *Tokeniser) Append(ids []int32, text string, maxTokens int) (_ []int32, 
 	return append(ids[:min(len(ids), end)], t.Last), len(ids) > end
 }
 
-// appendRaw normalises and tokenises a text. The caller has already removed the added tokens that
-// are matched before normalisation. appendRaw stops once there are more than maxTokens ids.
+// appendRaw normalises and tokenises a text, and appends the token ids to ids. It stops once there
+// are more than maxTokens ids. The caller must already have split off the special tokens, such as
+// [SEP], that are matched in the raw text.
 func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	pieces := t.appendWordPieces
 	if t.Unigram {
@@ -129,8 +130,9 @@ func (t *Tokeniser) appendRaw(ids []int32, text string, maxTokens int) []int32 {
 	return splitOnAdded(ids, t.normalise(text), maxTokens, t.normalised, pieces)
 }
 
-// splitOnAdded splits a text at its added tokens and appends their ids. It tokenises the remaining
-// pieces of text with the between callback.
+// splitOnAdded finds the special tokens, such as [SEP], in a text, and appends the ids of the whole
+// text to ids. The ordinary text around the special tokens is tokenised by the function passed as
+// the last argument.
 func splitOnAdded(
 	ids []int32, text string, maxTokens int, all []Added, between func([]int32, string, int) []int32,
 ) []int32 {
@@ -145,8 +147,9 @@ func splitOnAdded(
 	return ids
 }
 
-// cutAdded splits text around its first added token. If several tokens start at the same position,
-// it chooses the longest.
+// cutAdded finds the first special token, such as [SEP], in a text. It returns the text before the
+// token, the token, and the text after it. If several tokens start at the same position, it chooses
+// the longest.
 func cutAdded(text string, all []Added) (before string, found *Added, after string) {
 	at := len(text)
 	for i := range all {

@@ -15,7 +15,8 @@ const metaspace = "▁"
 // words.
 type Spaces struct {
 	TrimEnd bool `json:"trim_end,omitempty"` // whether trailing white space is removed
-	// if not empty, replaces each run of two or more spaces
+	// Repeated is the text that replaces each run of two or more spaces. If it is empty, such runs
+	// are left unchanged.
 	Repeated string `json:"repeated,omitempty"`
 	// Keep is true if every space starts a new word, so that consecutive spaces produce empty
 	// words. Other white space is then treated as part of a word.
@@ -68,8 +69,10 @@ func (t *Tokeniser) appendUnigrams(ids []int32, text string, maxTokens int) []in
 // Viterbi algorithm (Kudo 2018). Consecutive unknown characters become a single token.
 func (t *Tokeniser) appendViterbi(ids []int32, word string) []int32 {
 	type step struct {
-		score  float64
-		length int // 0 until a segmentation reaches this position
+		score float64
+		// length is the size in bytes of the last token in the best segmentation that ends at this
+		// position. It is 0 if none has been found yet.
+		length int
 		id     int32
 	}
 	best := make([]step, len(word)+1)

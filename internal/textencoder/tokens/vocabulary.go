@@ -8,7 +8,8 @@ import (
 	"sort"
 )
 
-// vocabulary is a sorted list of pieces; see Tables.
+// vocabulary is a sorted list of the tokeniser's pieces (words and parts of words). Tables
+// describes its binary layout.
 type vocabulary struct{ pieces, entries []byte }
 
 const entryBytes = 16
@@ -48,7 +49,9 @@ func (v vocabulary) check(ids int) error {
 // prefixes yields the index and length of each piece that is a prefix of text, shortest first.
 func (v vocabulary) prefixes(text string) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
-		low, high := 0, v.len() // range of the pieces that start with text[:n] and are longer than n
+		// This is a binary search, byte by byte. In each iteration, the indices in [low, high) are
+		// those of the vocabulary entries that start with text[:n] and are longer than n bytes.
+		low, high := 0, v.len()
 		for n := 0; n < len(text) && low < high; n++ {
 			c := text[n]
 			low += sort.Search(high-low, func(i int) bool { return v.piece(low + i)[n] >= c })

@@ -9,9 +9,9 @@ import (
 )
 
 // HashedSchema returns a copy of the schema in which text columns use hashed n-grams instead of
-// encoders. The columns are sized for the texts in the given rows, as schema inference would size
-// them. If the keep argument is true, the columns keep the original text, so a row has the same
-// values under both schemas.
+// pretrained encoders. It chooses each column's number of n-grams from the average length of its
+// texts in the given rows, as schema inference would. If keep is true, the columns also store the
+// original text, so that a row has the same values under both schemas.
 func HashedSchema(s *schemas.Schema, rows []schemas.Row, keep bool) *schemas.Schema {
 	const perLetter, step = 3, 32
 	hashed := *s

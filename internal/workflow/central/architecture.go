@@ -67,7 +67,9 @@ func (a Architecture) spec(d *Dataset) (model.Spec, error) {
 	case a.Name == model.WideDeepName && d.Schema != nil:
 		wideDeep := model.Architecture{Name: a.Name}
 		return wideDeep.For(d.Schema).Spec(d.Train.Input, d.Train.Classes)
-	case a.Name == "text" && vectors.NeedsEncoder(d.Schema): // a linear layer on the encoder's output
+	// The text is already embedded by a pretrained encoder, so the "text" architecture is just a
+	// linear layer on that embedding.
+	case a.Name == "text" && vectors.NeedsEncoder(d.Schema):
 		linear := model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
 		return linear.For(d.Schema).Spec(d.Train.Input, d.Train.Classes)
 	case d.hasIDs && !readsIDs(a.Name):
@@ -88,14 +90,15 @@ func (a Architecture) spec(d *Dataset) (model.Spec, error) {
 		spec.Loss = loss
 	}
 	if a.Name == "recommend-lstm" && err == nil {
-		// The model predicts a single next product, but its default loss is for multi-label
-		// targets.
+		// This architecture's default loss is for targets with several labels. Here each example
+		// has a single next product as its label, so use softmax instead.
 		spec.Loss = "softmax"
 	}
 	return spec, err
 }
 
-// architectureHint returns a hint that lists the architectures that support the data set's ids.
+// architectureHint returns a hint for a data set whose inputs are ids, such as product ids. The
+// hint lists the architectures that accept such inputs.
 func (d *Dataset) architectureHint() string {
 	return strings.Join(append([]string{"use a .yaml file with an " +
 		"embedding layer"}, d.architectures...),

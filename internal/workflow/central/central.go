@@ -28,7 +28,7 @@ type Config struct {
 
 // Result is a trained model with its metrics.
 type Result struct {
-	Model            *model.Model // only the network and the parameters are set
+	Model            *model.Model // the trained model; only its Network and Params fields are set
 	Steps            int          // training steps, or the number of trees
 	Loss             float64      // mean training loss over the last epoch
 	Seconds          float64

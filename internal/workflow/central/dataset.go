@@ -15,14 +15,20 @@ import (
 
 // Source describes where the training data comes from.
 type Source struct {
-	Name   string // name of a public data set, or what errors call the Rows field's data
+	// Name selects a public data set. If Rows is set, Name only identifies the data in error
+	// messages.
+	Name   string
 	Dir    string // directory with the files of a public data set
 	Rows   *Rows  // nil for a public data set
 	Inputs string // input encoding for rows; see schemas.Schema.WithInputs
-	Length int    // number of ids per example; 0 means the default
+	// Length is the length of each example in a data set of id sequences, such as purchase
+	// histories. 0 means the default.
+	Length int
 	Seed   uint64
 
-	Architecture Architecture // determines the example format for online-retail
+	// Architecture is the model to be trained. The online-retail data set needs it, because
+	// different recommenders require examples in different formats.
+	Architecture Architecture
 }
 
 // Dataset holds the training, validation and test examples.
@@ -34,7 +40,7 @@ type Dataset struct {
 
 	name          string
 	hasIDs        bool     // inputs are ids, which need an embedding
-	architectures []string // built-in architectures that support these ids
+	architectures []string // built-in architectures that accept this data set's id inputs
 	tables        []int    // number of ids in each embedding table
 
 	ranker            *recommend.Scorer // nil unless the task is to rank items
@@ -88,7 +94,9 @@ func loadPresplit(s Source) (*Dataset, error) {
 	d, err := (&dataset.Loader{}).Load(dataset.DataSettings{Name: s.Name, Path: s.Dir,
 		Length: s.Length}, s.Seed)
 	if invalid := (*setting.Error)(nil); errors.As(err, &invalid) && invalid.Path == "data.path" {
-		for errors.As(invalid.Err, &invalid) { // unwrap to the innermost error, which has no setting name
+		// Unwrap to the innermost error, whose text does not name the setting data.path. The
+		// message below names the flag --from instead.
+		for errors.As(invalid.Err, &invalid) {
 		}
 		return nil, fmt.Errorf("--from%w", invalid.Err)
 	}

@@ -100,7 +100,9 @@ func (e *evaluator) evaluate(p *model.Predictor, set *recommend.Queries) (out Me
 		return e.rankingMetrics(p, set)
 	}
 	if e.Schema != nil && e.Schema.LabelColumn().Kind == schemas.ID {
-		if t, err := e.task(); err == nil { // e.task fails if the schema has no history column
+		// The model predicts an id. Its task-specific metrics need a history column in the schema;
+		// without one, e.task fails and this block is skipped.
+		if t, err := e.task(); err == nil {
 			sums := task.Evaluate(t, p, set.Classes, set.X, set.Y)
 			for _, v := range task.Known(t, &sums) {
 				out = append(out, Metric{v.Key, v.Value})

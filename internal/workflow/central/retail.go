@@ -55,7 +55,9 @@ func retailForm(s Source) (form string, values int, err error) {
 		return "steps", s.lengthOr(20), nil
 	}
 	if s.Architecture.ReadSpec == nil {
-		return "", s.lengthOr(20), nil // an unsuitable architecture is rejected once the data is loaded
+		// Any other built-in architecture gets plain product sequences. If it cannot read them, it
+		// is rejected after the data has been loaded.
+		return "", s.lengthOr(20), nil
 	}
 	spec, err := s.Architecture.ReadSpec()
 	if err != nil {

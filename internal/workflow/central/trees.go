@@ -13,7 +13,9 @@ import (
 // Boosting holds the hyperparameters of gradient-boosted trees. A zero field selects the default.
 // The data set must be loaded with schemas.InputsBins.
 type Boosting struct {
-	Trees       int // 0 means early stopping on the validation set, as in a job
+	// Trees is the number of trees to grow. If it is 0, early stopping on the validation set
+	// chooses the number, as it does in a federated job.
+	Trees       int
 	Depth, Bins int
 	Rate        float64
 }

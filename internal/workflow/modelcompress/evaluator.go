@@ -15,10 +15,14 @@ import (
 // evaluator evaluates models on held-out rows, which no student was trained on. The first model to
 // be evaluated must be the teacher; all later models are compared with it.
 type evaluator struct {
-	rows       []schemas.Row
-	labelled   bool          // if false, the labels are teacher predictions and no gate applies
+	rows []schemas.Row
+	// labelled is true if the rows have real labels. Otherwise missing labels have been filled in
+	// with the teacher's predictions, and quality gates are not checked.
+	labelled   bool
 	metricRows []schemas.Row // extra labelled rows, used only for the metrics; may be nil
-	owned      [][]int32     // item history of each row's owner; if nil, derived from rows
+	// owned lists, for each row of a recommender, the items that the customer already had. If it is
+	// nil, it is computed from the rows.
+	owned [][]int32
 
 	teacher *evaluation
 }
@@ -67,8 +71,9 @@ func (r *recordedPredictor) Predict(_, outputs []float32) {
 	r.outputs = r.outputs[copy(outputs, r.outputs):]
 }
 
-// evaluate runs p, a predictor for m, on the evaluator's rows in the same way as coordinators
-// evaluate on validation rows.
+// evaluate runs the predictor p on the evaluator's rows, and collects its predictions and metrics.
+// The model m supplies the schema and the output shape. The method is the same as when coordinators
+// evaluate a model on validation rows.
 func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, error) {
 	objective, err := task.OfModel(m)
 	if err != nil {
@@ -84,8 +89,9 @@ func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, err
 	return &evaluation{objective, sums, recorder, l.argmax}, nil
 }
 
-// measureRecorded evaluates the teacher's recorded outputs and keeps the result as the reference
-// for later variants. The like argument is any model with the teacher's schema and output shape.
+// measureRecorded evaluates a teacher from its recorded outputs, and keeps the result so that later
+// variants can be compared with it. The first argument is only a template: it can be any model with
+// the teacher's schema and output shape.
 func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Variant, err error) {
 	v = Variant{Name: "teacher", Agreement: 1}
 	b.teacher, err = b.evaluate(like, &recordedPredictor{outputs})
@@ -95,8 +101,8 @@ func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Var
 	return v, err
 }
 
-// measure evaluates a variant and checks its quality gate. ppm is how much worse than the teacher's
-// the variant's primary metric may be, in parts per million.
+// measure evaluates a variant and checks its quality gate. The variant's primary metric may be
+// worse than the teacher's by at most ppm parts per million.
 func (b *evaluator) measure(m *model.Model, ppm int64) (v Variant, err error) {
 	a, err := b.evaluate(m, m.Predictor())
 	if err != nil {

@@ -24,7 +24,9 @@ func (b planner) withEncoders(
 		return nil, err
 	}
 	encoded := all[:len(public)]
-	p, err := releasePlan(m, b.Prune, Student{}, encoded) // students are planned separately, below
+	// Plan the int8 and pruned variants here. The student variants read hashed n-grams instead of
+	// embeddings, so they get a separate plan below.
+	p, err := releasePlan(m, b.Prune, Student{}, encoded)
 	if err != nil {
 		return nil, err
 	}
@@ -63,9 +65,10 @@ func predictOutputs(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 	return all, nil
 }
 
-// hashedStudent plans a student that reads hashed n-grams. The student is trained on the teacher's
-// outputs for the public rows and evaluated on the validation rows. Both sets of rows contain raw
-// text. The encoded argument holds the public rows again, with vectors in place of their texts.
+// hashedStudent plans a student that reads hashed n-grams instead of text embeddings. The student
+// is trained on the teacher's outputs for the public rows, and evaluated on the validation rows.
+// Both sets of rows contain raw text. The teacher needs embeddings, so "encoded" must hold the
+// public rows with embeddings in place of their texts.
 func (b planner) hashedStudent(
 	teacher *model.Model, public, encoded, validation []schemas.Row,
 ) (*Plan, error) {

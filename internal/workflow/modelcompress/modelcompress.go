@@ -22,7 +22,7 @@ import (
 // Config specifies the teacher, as either Model or Recorded, and the rows for training and
 // evaluation. Text columns contain raw text, not encoder output.
 type Config struct {
-	Model    *model.Model // must have float32 weights and a schema
+	Model    *model.Model // the teacher; must have float32 weights and a schema
 	Recorded *Recorded
 	Name     string // identifies the teacher in errors, such as the path of its file
 
@@ -41,8 +41,8 @@ type Config struct {
 type Student struct {
 	Architecture model.Architecture
 	Epochs       uint32 // 0 for the default
-	// FromValidation applies when there are no public rows. It trains the student on half of the
-	// validation rows even if synthetic rows could be used.
+	// FromValidation applies only if Config.Public is empty. If it is true, the student trains on
+	// half of the validation rows, even if synthetic training rows could be generated instead.
 	FromValidation bool
 	Skip           bool // do not distil Config.Model
 	SkipInt8       bool // do not build student-int8
@@ -85,14 +85,17 @@ type SaveFunc func(variant *model.Model, file []byte) (path string, err error)
 
 // Result holds the measurements of the teacher and its variants. The teacher is first in Variants.
 type Result struct {
-	Rows int `json:"rows"` // number of rows on which agreement and gates are measured
-	// MetricRows is set if the metrics were computed on a different set of rows than the agreement
-	// and the gates. It is the size of that set.
+	// Rows is the number of rows on which each variant is compared with the teacher and checked
+	// against its quality gate.
+	Rows int `json:"rows"`
+	// MetricRows is the number of rows on which the metrics were computed, if those were separate
+	// validation rows. It is 0 if the metrics were computed on the rows counted in Rows.
 	MetricRows int       `json:"metric_rows,omitempty"`
 	Variants   []Variant `json:"variants"`
 }
 
-// Variant holds the measurements of one variant. A recorded teacher has no size and no latency.
+// Variant holds the measurements of one variant. For a teacher that is available only as recorded
+// predictions, the size and the latency are 0.
 type Variant struct {
 	Name       string            `json:"name"`
 	Bytes      int               `json:"bytes,omitempty"`

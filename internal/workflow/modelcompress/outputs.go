@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// targets validates the recorded outputs against the rows and converts them in place to
-// distillation targets: logits in the layout of choir's models, or a number in the label's unit.
+// targets checks that the teacher's recorded outputs match the rows, and converts them in place to
+// the values that the student is trained to predict. These are logits for a classifier, and a
+// number in the label's unit for a regressor.
 func (r *Recorded) targets(name string, rows []schemas.Row) ([][]float32, error) {
 	m, s := r.Outputs, r.Schema
 	if len(m.Rows) == len(rows)+1 {
@@ -117,8 +118,9 @@ func (m outputMatrix) areProbabilities(kind ScoreKind) (bool, error) {
 // minProbability is a lower bound on probabilities that keeps their logarithms finite.
 const minProbability = 1e-6
 
-// logits converts one row of outputs to logits; the width argument is the number of logits to
-// return. If the row has a single output, it is taken as the score of the second (positive) class.
+// logits converts the teacher's outputs for one row to logits. A single output is taken as the
+// score of the second (positive) of two classes. If width is 1, the result is that class's
+// log-odds; otherwise it has one logit per class.
 func logits(row []float32, probabilities bool, width int) []float32 {
 	if len(row) == 1 && probabilities {
 		row = []float32{1 - row[0], row[0]}

@@ -30,7 +30,9 @@ type Plan struct {
 	// These fields are set only for a model with text encoders.
 	encoders Encoders
 	texts    []schemas.Row // rows with raw text, for measuring latency
-	hashed   *Plan         // plan for the students; nil if there are none
+	// hashed is a separate plan for the student variants, which read hashed n-grams instead of
+	// using the encoders. It is nil if there is no such plan.
+	hashed *Plan
 }
 
 // planner holds the arguments of NewPlan.
@@ -155,7 +157,9 @@ func releasePlan(
 	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
 	p := &Plan{maker: variants.Builder{Spec: spec, Float: m}}
 	if len(public) > 0 {
-		spec.Public = []byte("given") // placeholder for the blob id that a coordinator would assign
+		// In a real job, this field holds the id of the blob with the public rows. There is no blob
+		// here, so use a placeholder to show that public rows exist.
+		spec.Public = []byte("given")
 		p.maker.Public = features(m, public)
 	}
 	if p.maker.Job, err = jobspec.Parse(spec, nil); err != nil {

@@ -12,14 +12,16 @@ import (
 	"choir.example/model"
 )
 
-// With few rows a student trains for more epochs, until it has seen minExamplesSeen examples.
+// A student trains for defaultEpochs epochs by default. If there are few rows, it trains for more
+// epochs, up to maxDefaultEpochs, so that it sees about minExamplesSeen examples in total.
 const minExamplesSeen, defaultEpochs, maxDefaultEpochs = 64_000, 15, 200
 
 func epochsFor(rows int) int {
 	return min(max(minExamplesSeen/rows, defaultEpochs), maxDefaultEpochs)
 }
 
-// fromRecorded plans the students of a teacher that is available only as recorded predictions.
+// fromRecorded plans the student variants when the teacher model cannot be run, and only its
+// recorded predictions are available.
 func (b planner) fromRecorded(ctx context.Context) (*Plan, error) {
 	s := b.Recorded.Schema
 	rows, err := b.encode(ctx, s, b.Public)
@@ -45,7 +47,8 @@ func (b planner) fromRecorded(ctx context.Context) (*Plan, error) {
 	return p, err
 }
 
-// fromOutputs plans the students of a recorded classifier or regressor.
+// fromOutputs plans the student variants from the recorded predictions of a classifier or
+// regressor.
 func (b planner) fromOutputs(s *schemas.Schema, rows []schemas.Row) (*Plan, error) {
 	outputs, err := b.Recorded.targets(b.Name, rows)
 	if err != nil {
@@ -73,9 +76,9 @@ func (b planner) fromOutputs(s *schemas.Schema, rows []schemas.Row) (*Plan, erro
 	return p, nil
 }
 
-// studentPlan plans a student that trains on the rows without access to a teacher model. The user's
-// Student.Epochs setting overrides the epochs argument. If both are 0, the default for jobs
-// applies.
+// studentPlan plans a student that trains on the rows without running a teacher model. The number
+// of epochs is the user's Student.Epochs setting, or the given number if that setting is 0. If both
+// are 0, the student trains for as many epochs as it would in a job.
 func (b planner) studentPlan(
 	s *schemas.Schema, rows []schemas.Row, epochs int, repeats bool,
 ) (*Plan, error) {

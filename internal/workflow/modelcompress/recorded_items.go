@@ -15,7 +15,7 @@ import (
 // minItemEpochs epochs.
 const itemExamplesSeen, minItemEpochs = 1_000_000, 3
 
-// fromRankings plans the students of a recorded recommender.
+// fromRankings plans the student variants from a recommender's recorded rankings.
 func (b planner) fromRankings(s *schemas.Schema, rows []schemas.Row) (*Plan, error) {
 	best, err := b.Recorded.itemTargets(b.Name)
 	if err != nil {
@@ -114,8 +114,8 @@ func denseLogits(best []variants.TopItems, ids int) []float32 {
 	return logits
 }
 
-// ownedItems returns, for each row, the items that the row's owner already had, as far as they can
-// be derived from the rows.
+// ownedItems returns, for each row, the items that the customer already had before that row. It
+// derives them from the customer's other rows, or else from the row's history column.
 func ownedItems(s *schemas.Schema, rows []schemas.Row) [][]int32 {
 	if owned := schemas.NewHoldings(s, rows).Before(rows); owned != nil {
 		return owned
@@ -135,7 +135,8 @@ func ownedItems(s *schemas.Schema, rows []schemas.Row) [][]int32 {
 	return owned
 }
 
-// interactions holds rows together with each row owner's earlier items and the teacher's rankings.
+// interactions holds the data from which a recommender is distilled: the rows and, for each row,
+// the customer's earlier items and the teacher's top-ranked items.
 type interactions struct {
 	label int // index of the label in a row; the label may be NaN
 	rows  []schemas.Row
@@ -159,10 +160,12 @@ func (e interactions) check(name string, s *schemas.Schema) error {
 	return nil
 }
 
-// aligned reports whether the teacher's rankings are in the order of the rows. On average, a row's
-// ranking must give more probability to that row's label than to the labels of other rows, by at
-// least three standard errors. aligned also returns true if there are too few labels for this test,
-// or if all rankings start with the same item.
+// aligned reports whether the teacher's recorded rankings appear to be in the same order as the
+// rows. If they are, each ranking tends to give more probability to its own row's label than to the
+// labels of other rows. The test requires this difference to exceed three standard errors.
+//
+// The test is skipped, and the result is true, if there are too few labels or if all rankings start
+// with the same item.
 func (e interactions) aligned(ids int) bool {
 	const minLabels = 500
 	counts, n, varies := make([]float64, ids), 0.0, false
@@ -189,9 +192,9 @@ func (e interactions) aligned(ids int) bool {
 	return n < minLabels || !varies || excess > 3*math.Sqrt(max(variance, 0))
 }
 
-// allowsRepeats reports whether the student should recommend items that the row owner already has.
-// This requires that more than a tenth of the labels are such repeats, and that the teacher
-// recommends at least one of them.
+// allowsRepeats reports whether the student should recommend items that a customer already has. Two
+// conditions must hold. More than a tenth of the labels must be repeat purchases, and the teacher
+// must have recommended at least one of those purchases.
 func (e interactions) allowsRepeats() bool {
 	labels, repeated, offered := 0, 0, false
 	for i, row := range e.rows {

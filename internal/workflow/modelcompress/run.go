@@ -88,7 +88,9 @@ func (p *Plan) hint(ctx context.Context, name string) (string, error) {
 	case p.planFor(name) != p:
 		return "an n-gram model knows only the words in its training data; provide more texts with " +
 			"--public (labels are not needed)", nil
-	case p.recorded != nil: // the student is the only output, so do not suggest skipping it
+	// With a recorded teacher, only student variants are built. The usual hint suggests skipping
+	// the student, which would leave nothing, so give different advice.
+	case p.recorded != nil:
 		return "record the teacher's predictions for more rows, or try a larger --student or more " +
 			"--student-epochs", nil
 	case name == model.VariantPrunedInt8:

@@ -21,16 +21,19 @@ type Split struct {
 	Note        string // explains the split to the user; may be empty
 }
 
-// SplitValidation splits n validation rows in half, for a student that has no public rows: one half
-// trains the student and the other checks the quality gates. If the student can train on synthetic
-// rows, all validation rows are used for the gates, unless the requested argument forces a split.
+// SplitValidation decides how to use n validation rows when there are no public rows to train the
+// student on. Normally one half trains the student, and the other half checks the quality gates. If
+// the student can train on synthetic rows instead, all validation rows check the gates. Pass
+// requested = true to split the rows in that case too.
 func SplitValidation(s *schemas.Schema, n int, requested bool) Split {
 	const minRows = 40
 	order, half, note := rand.New(rand.NewPCG(1, 1)).Perm(n), 0, ""
 	gathers := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Of != "" })
 	switch {
 	case compress.Synthesises(s) && !requested:
-	case gathers || n < minRows: // a split would break up histories or leave too few rows
+	// Do not split the rows. Either customers' histories are built from several rows and would be
+	// broken up, or each half would be too small.
+	case gathers || n < minRows:
 		note = "the validation rows cannot be split to train a student; provide training rows with " +
 			"--public"
 	default:
@@ -71,14 +74,15 @@ func OverlapWarning(s *schemas.Schema, public, validation []schemas.Row) string 
 		"student's metrics will be too optimistic; use files that do not overlap", all-len(unseen), all)
 }
 
-// holdOut randomly holds out a fifth of a recorded teacher's rows for the quality gates. If enough
-// rows have labels, it holds out only labelled rows.
+// holdOut splits the rows for which a teacher's predictions were recorded. Up to a fifth of them,
+// chosen at random, are held out for the quality gates, and the rest train the student. If enough
+// rows have labels, only labelled rows are held out, and the second result is true.
 func holdOut(s *schemas.Schema, rows []schemas.Row) (_ Split, labelled bool, _ error) {
 	const (
 		minRows     = 20
 		minLabelled = 100
 		maxHeldOut  = 5000
-		maxOutputs  = 1 << 26 // limits the teacher's held-out outputs to 256 MiB
+		maxOutputs  = 1 << 26 // maximum number of teacher outputs for the held-out rows (256 MiB)
 	)
 	if len(rows) < minRows {
 		return Split{}, false, fmt.Errorf("the teacher has predictions for %d rows; expected at least "+

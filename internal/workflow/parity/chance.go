@@ -18,7 +18,7 @@ type ChanceLevel struct {
 
 // CheckChance evaluates a model on a sample of labelled rows and returns a ChanceLevel if it is no
 // better than guessing. It returns nil if the model clearly beats guessing or cannot be evaluated.
-// The usual cause of chance-level results is a graph that expects preprocessed inputs instead of
+// An imported model usually fails this check because it expects preprocessed inputs but receives
 // raw values.
 func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
 	const maxRows, maxFLOPs = 2000, 2e11

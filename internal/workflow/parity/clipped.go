@@ -16,7 +16,8 @@ func countClipped(m *model.Model, rows []schemas.Row) (n int) {
 	}
 	low, high := slices.Clone(rows[0]), slices.Clone(rows[0])
 	low[m.Schema.LabelPlace()], high[m.Schema.LabelPlace()] = label.Min, label.Max
-	// the label range, on the scale of the outputs
+	// Convert the label's minimum and maximum to the scale of the network's outputs, so that the
+	// outputs can be compared with them.
 	_, ends := m.Statistics.Matrix([]schemas.Row{low, high})
 	predictor := m.Predictor()
 	x, outputs := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())

@@ -21,8 +21,8 @@ func (c *comparison) diagnose(differing []int) string {
 			"different predictions, the converter has a bug")
 }
 
-// wrongOutputKind detects reference predictions of a different kind than the model's outputs, such
-// as class labels instead of probabilities.
+// wrongOutputKind returns a hint if the original and the imported model seem to output different
+// kinds of values, such as class labels and probabilities. Otherwise it returns "".
 func (c *comparison) wrongOutputKind() string {
 	if c.label.Kind == schemas.Numeric {
 		return c.missingLinkFunction()
@@ -51,8 +51,9 @@ func (c *comparison) wrongOutputKind() string {
 	return ""
 }
 
-// wrongRowOrder detects correct predictions in the wrong order. It needs enough rows to rule out
-// coincidence.
+// wrongRowOrder returns a hint if the original model's predictions match the imported model's but
+// are listed in a different order. It returns "" otherwise, and also if there are so few rows that
+// a match could be coincidence.
 func (c *comparison) wrongRowOrder() string {
 	const minRows = 10
 	if len(c.Rows) < minRows {
@@ -107,8 +108,10 @@ func (c *comparison) missingLinkFunction() string {
 // input is a column that the model reads as one value.
 type input struct {
 	*schemas.Column
-	index int  // index of the column's value in a row
-	coded bool // true if the graph receives each category's own number, not its index
+	index int // index of the column's value in a row
+	// coded applies to a column whose categories are numbers, such as store 205. It is true if the
+	// model receives that number, and false if it receives the category's index in the schema.
+	coded bool
 }
 
 func inputsOf(s *schemas.Schema, codes []string) (all []input) {
@@ -139,7 +142,9 @@ func (c *comparison) swappedColumns(differing []int) string {
 				row[a.index], row[b.index] = row[b.index], row[a.index]
 				rows = append(rows, row)
 			}
-			got, _ := c.predict(rows) // if the model rejects the rows, this swap is not the fix
+			// The error is ignored. If the model rejects the modified rows, there are no
+			// predictions, and this pair of columns is not reported.
+			got, _ := c.predict(rows)
 			fixed := 0
 			for k := range got {
 				if c.agree(got[k], c.want[differing[k]]) {
@@ -155,11 +160,13 @@ func (c *comparison) swappedColumns(differing []int) string {
 	return ""
 }
 
-// groupCount counts the rows of a group, and how many of them have mismatching predictions.
+// groupCount counts the rows in a group, such as those with the same value in one column. It also
+// counts how many of them the imported and the original model predict differently.
 type groupCount struct{ rows, differing float64 }
 
-// squaredError returns the variation within the group, as a sum of squared deviations from the
-// mean. A mismatching row counts as 1 and a matching row as 0.
+// squaredError measures how mixed the group is. It scores each mismatching row as 1 and each
+// matching row as 0, and returns the sum of the squared deviations from the mean score. The result
+// is 0 if all rows match or all rows mismatch.
 func (t groupCount) squaredError() float64 { return t.differing * (1 - t.differing/t.rows) }
 
 // missingValue replaces NaN when rows are grouped by the value of a column.
@@ -168,8 +175,8 @@ const missingValue = -1
 // suspectColumn finds the column whose values best explain which rows mismatch, and returns a hint
 // about it.
 func (c *comparison) suspectColumn(differing []int) (hint string) {
-	// The minimum fraction of the variance that a column must explain, adjusted for its number of
-	// groups.
+	// Each column is scored by how well its values separate the mismatching rows from the matching
+	// ones (adjusted R²). A column is reported only if it scores above 0.25.
 	best := .25
 	all := groupCount{float64(len(c.Rows)), float64(len(differing))}
 	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
@@ -215,9 +222,9 @@ func (in input) hint(whereMissing bool) string {
 	return text + "list its categories in the model's order and with the model's spelling"
 }
 
-// misreadCodes returns a hint about a column whose numbers may reach the graph in the wrong form,
-// for example as indices or hashes instead of the numbers themselves. Such a column can make every
-// row mismatch.
+// misreadCodes returns a hint if a column holds numbers, such as store numbers, but the imported
+// model receives their indices or hashes instead. Such a column can make the prediction of every
+// row differ from the original model's.
 func (c *comparison) misreadCodes() string {
 	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
 		if how := in.encodingMismatch(); how != "" {

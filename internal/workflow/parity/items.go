@@ -11,10 +11,10 @@ import (
 	"choir.example/model/task"
 )
 
-// compareRankings compares an imported recommender with the original and counts the mismatching
-// rows. A row mismatches if one of the original's top items gets a different score, or if another
-// item outranks it. The owned argument holds the earlier items of each row's owner, and may be
-// empty.
+// compareRankings compares an imported recommender with the original and counts the rows on which
+// they disagree. They disagree if one of the original's top items gets a different score, or if the
+// imported model ranks another item above it. For each row, owned[i] lists the items that the
+// customer already had; the slice may be empty.
 func compareRankings(cfg Config, owned [][]int32) (Result, error) {
 	m := cfg.Model
 	objective, err := task.OfModel(m)
@@ -86,12 +86,12 @@ func asSigmoids(logit, _, _ float64) (float64, float64) {
 
 type itemComparison struct {
 	label     *schemas.Column
-	tolerance float64 // rounding error of the recorded scores
+	tolerance float64 // error that rounding may have added to the original model's scores
 }
 
-// mismatch describes how a row's logits disagree with the original's top items, or returns "" if
-// they agree. The offered argument is a copy of the logits, with -Inf for each item that a node
-// would never recommend.
+// mismatch describes how the imported model's logits for one row disagree with the original model's
+// top items. It returns "" if they agree. The slice named "offered" holds the same logits, but with
+// -Inf for each item that a node would never recommend.
 func (c itemComparison) mismatch(
 	best matrixfile.Ranking, logits, offered []float32, transform scoreTransform,
 ) string {
@@ -111,8 +111,9 @@ func (c itemComparison) mismatch(
 		if !(float64(z) > cutoff) || slices.Contains(best.Items, int32(id)) {
 			continue
 		}
-		// Scores that are equal after rounding to float32, such as saturated sigmoids, may be in
-		// any order.
+		// The imported model ranks this item above the original's last top item. That is acceptable
+		// if their scores are equal as float32 values, as with saturated sigmoids, because tied
+		// items may come in any order.
 		got, _ := transform(float64(z), topLogit, topScore)
 		if float32(got) != best.Scores[last] {
 			return fmt.Sprintf("ranks item %s above item %s", c.name(id), c.name(int(best.Items[last])))

@@ -9,7 +9,9 @@ import (
 
 // InputMapping describes how the columns of a schema are passed to an imported model.
 type InputMapping struct {
-	Codes      []string // columns whose categories are passed as numbers, such as store 205
+	// Codes lists the columns whose categories are numbers that are passed to the model unchanged,
+	// such as 205 for store 205.
+	Codes      []string
 	ByIndex    []string // columns whose categories are passed as indices in the schema's list
 	ByPosition bool     // columns are matched by their order in the schema, not by name
 	Converted  bool     // the model file was written by a converter
@@ -19,14 +21,17 @@ type InputMapping struct {
 // An Importer imports the same model file again with different settings.
 type Importer func(model.ONNXSource) (*model.Model, error)
 
-// ProbeInputs determines whether the imported model m matches columns by position and categories by
-// index. It permutes the names in the schema and imports the file again. If that gives the same
-// model, the model does not use the names. fileBytes is the size of the file. If this test is too
-// expensive or impossible, ProbeInputs assumes that the names are not used.
+// ProbeInputs determines whether the imported model m identifies columns and categories by their
+// position in the schema rather than by name. It permutes the names in the schema and imports the
+// file again. If the result is the same model, the names are not used. If this test is too
+// expensive or impossible, ProbeInputs assumes that the names are not used. The cost is estimated
+// from fileBytes, the size of the model file.
 func ProbeInputs(
 	m *model.Model, from model.ONNXSource, fileBytes int64, reimport Importer,
 ) InputMapping {
-	const maxBytes = 256 << 20 // limit on the file size times the number of imports
+	// maxBytes limits the cost of the test: the sizes of all repeated imports may add up to at most
+	// this many bytes.
+	const maxBytes = 256 << 20
 	r := InputMapping{Codes: from.Codes}
 	if m.Schema.Image != nil {
 		return r
@@ -55,8 +60,9 @@ func ProbeInputs(
 	return r
 }
 
-// rotateNames returns a copy of the columns in which each input column has the name of the next
-// one. It also returns the column names of the codes argument, renamed in the same way.
+// rotateNames returns a copy of the schema's columns in which each input column has the name of the
+// next input column. Its second argument is a list of column names, and its second result is that
+// list with the new names.
 func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string) {
 	columns, codes := slices.Clone(s.Columns), slices.Clone(codes)
 	var inputs []int
@@ -76,18 +82,23 @@ func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string)
 	return columns, codes
 }
 
-// InferCodes finds the category columns whose values the original model reads as codes: the numbers
-// themselves, such as store 205, rather than their indices. It imports the model with each
-// combination of candidate columns, and returns the model with the fewest mismatches. If no
-// combination is better than cfg.Model, it returns cfg.Model and no columns. It ignores errors,
+// InferCodes handles columns whose categories are numbers, such as store 205. The original model
+// may expect either the number itself (the "code") or the category's index. InferCodes imports the
+// model again with different choices for these columns. It returns the model that best matches the
+// original's predictions, and the columns that this model reads as codes.
+//
+// If no choice is better than cfg.Model, it returns cfg.Model and no columns. It ignores errors,
 // because Check reports them.
 func InferCodes(
 	cfg Config, from model.ONNXSource, reimport Importer,
 ) (best *model.Model, codes []string) {
-	const maxVaried = 4 // only this many columns vary; the rest are always passed as codes
+	// To limit the number of imports, both encodings are tried only for the first four candidate
+	// columns. Any further columns are always passed as the numbers themselves.
+	const maxVaried = 4
 	best, columns, sample := cfg.Model, CodeColumns(cfg.Model.Schema), cfg.sample()
 	fewest := countMismatches(sample)
-	// Each set bit of byIndex selects a column that is still passed as an index.
+	// Try each combination of encodings. If bit i of byIndex is set, column i is passed as a
+	// category index; otherwise it is passed as the number itself.
 	for byIndex := range 1<<min(len(columns), maxVaried) - 1 {
 		if fewest == 0 {
 			break
@@ -120,8 +131,9 @@ func countMismatches(cfg Config) int {
 	return len(differing)
 }
 
-// CodeColumns returns the names of the columns that may hold codes. In such a column the categories
-// are numbers, and these numbers differ from the categories' indices in the schema.
+// CodeColumns returns the names of the columns whose categories are numbers, such as store numbers,
+// that differ from their indices in the schema. An imported model may expect either the number or
+// the index for such a column.
 func CodeColumns(s *schemas.Schema) (columns []string) {
 	for _, in := range inputsOf(s, nil) {
 		if in.Kind == schemas.Category && in.encodingMismatch() != "" {

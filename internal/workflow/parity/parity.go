@@ -31,16 +31,20 @@ type Config struct {
 	// items, or sigmoids.
 	Rankings []matrixfile.Ranking
 
-	Mapping   InputMapping // a comparison uses only Mapping.Codes
+	// Mapping describes how the columns are passed to the model. If there are reference
+	// predictions, only Mapping.Codes is used; the other fields are for warnings.
+	Mapping   InputMapping
 	Unmatched []modelimport.UnmatchedCategories
 }
 
 // Result is the outcome of a check. The model has passed if Mismatches is 0.
 type Result struct {
-	Rows    int // number of rows checked; a sample if the model is very large
-	Clipped int // predictions outside the label's range, which nodes clip
+	Rows int // number of rows checked; for a very large model, only a sample of rows is checked
+	// Clipped is the number of predictions outside the label's range. Nodes clip such predictions
+	// to the range.
+	Clipped int
 
-	Mismatches int      // rows whose prediction differs from the original's
+	Mismatches int      // number of rows whose prediction differs from the original model's
 	Examples   []string // descriptions of up to maxExamples mismatches
 	Hint       string   // likely cause of the mismatches, and the fix
 

@@ -31,7 +31,9 @@ func (c *comparison) loadReference() error {
 	c.tolerance = roundingError(all)
 	switch {
 	case c.label.Kind == schemas.Numeric:
-		for i, x := range all { // choir clips predictions to the label's range
+		// choir clips its predictions to the label's range, so clip the original model's
+		// predictions too before comparing them.
+		for i, x := range all {
 			all[i] = min(max(x, c.label.Min), c.label.Max)
 		}
 		_, stdDev := eval.MeanStdDev(all)
@@ -47,9 +49,10 @@ func (c *comparison) loadReference() error {
 	return nil
 }
 
-// roundingError estimates the rounding error of numbers that were written with few decimals. It
-// assumes that they were rounded to at least three decimals. Numbers with fewer decimals are often
-// exact, such as the vote fractions of a random forest.
+// roundingError estimates the maximum rounding error of numbers that were written to a file with a
+// limited number of decimals. Even if the numbers have only one or two decimals, it assumes that
+// they are accurate to three. Such short numbers are often exact, like the vote fractions of a
+// random forest.
 func roundingError(all []float64) float64 {
 	for step := 1e-3; step > absTolerance/2; step /= 10 {
 		between := func(x float64) bool {

@@ -38,7 +38,9 @@ func (c *comparison) zerosAsMissing(differing []int) string {
 		}
 		rows = append(rows, row)
 	}
-	got, _ := c.predict(rows) // if the model rejects these rows, zeros are not the cause
+	// The error is ignored. If the model rejects the modified rows, there are no predictions, and
+	// no hint is returned.
+	got, _ := c.predict(rows)
 	fixed := 0
 	for i := range got {
 		if c.agree(got[i], c.want[differing[i]]) {

@@ -25,7 +25,8 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 		case byIndex && !in.hasNumericCategories():
 			words = append(words, in.Name)
 		}
-		// A sparse matrix has no column names.
+		// XGBoost treats zeros as missing if it was trained on a sparse matrix. Such a matrix has
+		// no column names, so warn about zeros only if the model file has no column names either.
 		if r.XGBoost && r.ByPosition && slices.ContainsFunc(rows, in.isZero) {
 			zeros = append(zeros, in.Name)
 		}
@@ -59,9 +60,9 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 	return all
 }
 
-// outputWarning returns a warning if a classifier's logits look like probabilities, and otherwise
-// "". The importer recognises most graphs that end in probabilities, but not, for example, (cosine
-// + 1) / 2.
+// outputWarning returns a warning if a classifier's outputs look like probabilities, although choir
+// treats them as logits. Otherwise it returns "". The importer recognises most models that output
+// probabilities, but it misses unusual formulas such as (cos+1)/2.
 func outputWarning(m *model.Model, rows []schemas.Row) string {
 	const minRows, maxRows = 20, 200
 	kind := m.Schema.LabelColumn().Kind
@@ -103,15 +104,17 @@ func (in input) hasMissingInput(m *model.Model, row schemas.Row) bool {
 	return int(x[at]) == len(in.Categories)
 }
 
-// encodingMismatch explains how a column's numeric values are changed before they reach the model,
-// and how to fix that. It returns "" if they are passed unchanged.
+// encodingMismatch checks whether the model receives hashes or category indices in place of a
+// column's original numbers. If so, it returns a text that explains this and how to fix it.
+// Otherwise it returns "".
 func (in input) encodingMismatch() string {
 	if in.Hashed {
 		return "choir hashes each id before passing it to the model; if the model was trained on the " +
 			"raw ids, remove the column's hashed setting from the schema"
 	}
 	first, hint := 0, "add the column to --codes"
-	if in.Kind == schemas.ID { // index 0 means a missing id
+	// In an id column, index 0 is reserved for a missing id, so the listed ids start at index 1.
+	if in.Kind == schemas.ID {
 		first, hint = 1, "replace the column's list of categories with min and max"
 	}
 	if in.coded || !in.hasNumericCategories() {

@@ -15,15 +15,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Activity summarises what the job did after the rows of a period arrived.
+// Activity summarises what the recurring job did after the nodes received the rows of one replayed
+// period, such as one day of the input file.
 type Activity struct {
 	Runs   int `json:"runs"`   // number of runs, including trials
 	Trials int `json:"trials"` // number of trial runs
-	Rounds int `json:"rounds"` // round attempts of all kinds
+	Rounds int `json:"rounds"` // number of round attempts, for all kinds of round
 	// Release is the version of the last release published in this period, or 0 if there was none.
-	Release uint64   `json:"release,omitempty"`
-	Failed  bool     `json:"failed,omitempty"`  // the last run failed or could not start
-	Plans   []string `json:"plans,omitempty"`   // the reason for each run's training plan
+	Release uint64 `json:"release,omitempty"`
+	Failed  bool   `json:"failed,omitempty"` // the last run failed or could not start
+	// Plans holds, for each run, the coordinator's explanation of how it chose the run's rows and
+	// initial model.
+	Plans   []string `json:"plans,omitempty"`
 	Reason  string   `json:"reason,omitempty"`  // the job's final status message
 	Refused []string `json:"refused,omitempty"` // nodes that rejected the newest release
 
@@ -69,8 +72,9 @@ func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	if err == nil {
 		err = f.awaitPersonal(ctx)
 	}
-	// Advance the clock by a second, because nodes record arrival times in whole seconds. Rows that
-	// arrived in the same second as a run started would not count as new.
+	// Advance the clock by a second before the next rows are imported. Nodes record arrival times
+	// in whole seconds, so rows that arrived in the same second as the last run started would not
+	// count as new.
 	f.clockOffset.Add(int64(time.Second))
 	if ctx.Err() != nil {
 		return a, context.Cause(ctx)
@@ -133,7 +137,8 @@ func (f *Fleet) countNewAttempts(attempts []*choirv1.RoundStatus) (n int) {
 	return n
 }
 
-// addRun records a run and the reason for its plan.
+// addRun counts a run, and records the coordinator's explanation of how it chose the run's rows and
+// initial model.
 func (a *Activity) addRun(plan *choirv1.RunPlan) {
 	a.Runs++
 	if plan.GetTrial() {
@@ -147,7 +152,8 @@ func (a *Activity) addRun(plan *choirv1.RunPlan) {
 func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 	timeout := time.NewTimer(waitTimeout)
 	defer timeout.Stop()
-	poll := time.NewTicker(20 * time.Millisecond) // no callback reports a rejection, so poll
+	// Nodes have no callback for a rejected release, so poll their status.
+	poll := time.NewTicker(20 * time.Millisecond)
 	defer poll.Stop()
 	for _, m := range f.Members {
 		for settled := m.offline; !settled && m.version.Load() < f.LatestRelease; {
@@ -168,7 +174,9 @@ func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 }
 
 func (f *Fleet) hasRefused(name string) bool {
-	s, _ := f.Node(name).Status() // an error affects only the spool status, which is unused here
+	// The error is ignored. It concerns only the part of the status about the node's spool
+	// directory, which is not used here.
+	s, _ := f.Node(name).Status()
 	for _, w := range s.Worth {
 		if w.Refused != nil && w.Refused.Release >= f.LatestRelease {
 			return true
@@ -183,7 +191,9 @@ func (f *Fleet) awaitPersonal(ctx context.Context) error {
 	isDue := func(p node.PersonalModel) bool { return p.Due }
 	for _, m := range f.Members {
 		for f.job.Spec.Personalise && !m.offline {
-			s, _ := f.Node(m.Name).Status() // an error affects only the spool status, which is unused here
+			// The error is ignored. It concerns only the part of the status about the node's spool
+			// directory, which is not used here.
+			s, _ := f.Node(m.Name).Status()
 			if !slices.ContainsFunc(s.Personal, isDue) {
 				break
 			}

@@ -20,8 +20,10 @@ type calendar struct {
 	// zone is the time zone of dates, or nil if times are plain numbers. Date periods follow the
 	// wall clock, so a day starts at midnight all year.
 	zone   *time.Location
-	months int     // period length in months; 0 unless periods are months or years
-	length float64 // period length in seconds, months or the unit of the numbers
+	months int // period length in months; 0 unless periods are months or years
+	// length is the length of a period. It is in months if the months field is set, in seconds for
+	// other date periods, and in the column's own unit if times are plain numbers.
+	length float64
 	start  float64 // start of the first period, in the same unit as length
 }
 
@@ -70,7 +72,8 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 	return c, nil
 }
 
-// isDate reports whether a value in a time column is a date rather than a counter.
+// isDate reports whether a value in a time column looks like a real date rather than a plain
+// number, such as a step counter. It treats timestamps from 1980 onwards as dates.
 func isDate(x float64) bool { return schemas.StoredTime(x).Year() >= 1980 }
 
 func lengthError(every string, dates bool) error {
@@ -98,7 +101,8 @@ func defaultLength(dates bool, oldest, newest float64) string {
 	return "month"
 }
 
-// position converts a time to the unit of c.length.
+// position converts a time to the unit in which the calendar measures periods: months, seconds of
+// local time, or the plain number itself.
 func (c *calendar) position(x float64) float64 {
 	if c.zone == nil {
 		return x
@@ -113,7 +117,9 @@ func (c *calendar) position(x float64) float64 {
 
 // index returns the index of the period that contains time x.
 func (c *calendar) index(x float64) int {
-	const rounding = 1e-9 // absorbs float error: 0.3 / 0.1 is just below 3
+	// The small offset keeps floating-point error from moving a time into the previous period. For
+	// example, 0.3 / 0.1 is just below 3.
+	const rounding = 1e-9
 	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), maxPeriodIndex), -1))
 }
 
@@ -185,7 +191,9 @@ func location(zone string) *time.Location {
 
 // timeReader reads the values of the column that orders the rows.
 type timeReader struct {
-	dates          bool // the column is the schema's time column, or contains dates
+	// dates is true if the column is the schema's time column, or if a date string has been read
+	// from it.
+	dates          bool
 	numbers, texts bool // whether numbers and date strings have been seen so far
 
 	zone *time.Location // time zone for dates that do not specify one

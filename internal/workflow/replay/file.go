@@ -32,11 +32,15 @@ type Source struct {
 
 	Time  string // column that orders the rows; defaults to the schema's time column
 	Every string // period length; the default depends on the file's time range
-	From  string // first period to score; by default, after a fifth of the rows
+	// From is the first period whose predictions are evaluated. Earlier periods are used only for
+	// training. By default, evaluation starts after the first fifth of the rows.
+	From string
 
 	NodesBy string // column that assigns rows to nodes; may be empty
-	Nodes   int    // 0 means DefaultNodes, or one node per value of NodesBy
-	Seed    uint64
+	// Nodes is the number of nodes. If it is 0, there is one node for each value of the NodesBy
+	// column, or DefaultNodes nodes if NodesBy is empty.
+	Nodes int
+	Seed  uint64
 }
 
 // File holds the rows of a file, grouped by period and node.
@@ -49,10 +53,13 @@ type File struct {
 	calendar *calendar
 	nodes    []string
 	periods  []Batch // non-empty periods, oldest first
-	first    int     // index of the first scored period
+	// first is the index of the first period whose predictions are evaluated. Earlier periods are
+	// used only for training.
+	first int
 }
 
-// ScoredPeriods returns the number of periods that a replay scores.
+// ScoredPeriods returns the number of periods whose predictions the replay evaluates. It excludes
+// the initial periods, which are used only for training.
 func (f *File) ScoredPeriods() int { return len(f.periods) - f.first }
 
 // timedRow is a row with its time and the value that assigns it to a node.
@@ -191,7 +198,9 @@ func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
 		r := make(Row, len(texts))
 		for i, text := range texts {
 			if !slices.Contains(absent, i) {
-				r[i] = strings.ReplaceAll(text, "\r\n", "\n") // as a CSV import does
+				// Normalise line breaks within the value, as a node does when it imports a CSV
+				// file.
+				r[i] = strings.ReplaceAll(text, "\r\n", "\n")
 			}
 		}
 		rows = append(rows, r)
@@ -245,8 +254,9 @@ func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	return nodes, nil
 }
 
-// maxPeriods is the maximum number of scored periods. Each lasts one simulated day, and the
-// coordinator's certificate must not expire during a replay.
+// maxPeriods is the maximum number of periods that a replay evaluates. Each period advances the
+// simulated clock by one day, and the limit keeps the coordinator's certificate from expiring
+// during the replay.
 const maxPeriods = 1500
 
 // splitPeriods groups the rows into periods and finds the first period to score.

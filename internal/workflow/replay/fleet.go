@@ -64,7 +64,9 @@ func StartFleet(
 	}
 	coordinators, heartbeat := cmp.Or(c.Coordinators, 1), time.Duration(0)
 	if coordinators == 1 {
-		heartbeat = 100 * time.Millisecond // a short heartbeat is safe without Raft peers
+		// A single coordinator has no Raft peers to wait for, so a short heartbeat interval is
+		// safe.
+		heartbeat = 100 * time.Millisecond
 	}
 	f.Federation, err = federation.Start(ctx, federation.FederationConfig{
 		Dir: f.dir, Cluster: "replay", Coordinators: coordinators, Names: names, Deployed: true,

@@ -9,13 +9,13 @@ import (
 )
 
 // query is a row to predict. For a recommender it also holds the customer's earlier purchases.
-// These include earlier rows of the same period, which the node has not imported yet: a real
-// checkout system would already have them.
+// These include purchases from earlier in the same period, although the node has not imported them
+// yet. A real checkout system would already have a record of them.
 type query struct {
 	Row
 	customer *customer // nil unless the label is an item
 	before   int       // number of the customer's purchases before this one
-	stored   int       // how many of these purchases the node has imported
+	stored   int       // number of the customer's earlier purchases that the node has imported
 }
 
 // customer holds the purchases of one customer on one node.
@@ -27,8 +27,8 @@ type customer struct {
 // customers holds the customers of one node, by name.
 type customers map[string]*customer
 
-// historyColumn returns the column that holds the history of a recommender's label, or nil if there
-// is none.
+// historyColumn returns the column that lists a customer's earlier items in a recommender's schema.
+// It returns nil if there is no such column.
 func historyColumn(s *schemas.Schema) *schemas.Column {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Of == s.Label })
 	if at < 0 {

@@ -65,7 +65,8 @@ type inferResponse struct {
 	}
 }
 
-// decodeScored decodes the model output that a replay scores.
+// decodeScored finds, among the outputs in a prediction response, the one that the replay compares
+// with the true labels. It decodes that output's JSON data into the given value.
 func (r *inferResponse) decodeScored(into any) error {
 	for _, o := range r.Outputs {
 		if isScoredOutput(o.Name) {
@@ -129,9 +130,10 @@ func (f *Fleet) decodeValues(
 	return predictions, nil
 }
 
-// itemsToRequest returns how many recommendations to request for each row. A request cannot exclude
-// items per row, so items that the customer bought in this period are removed afterwards. The
-// result includes enough spare items to leave topK.
+// itemsToRequest returns how many recommendations to request for each row. The node has not
+// imported this period's purchases yet, so it may recommend items that a customer has just bought.
+// A request cannot exclude items per row, so the replay removes those items afterwards. It requests
+// extra items so that topK items remain.
 func itemsToRequest(queries []query) int {
 	const limit = 100 // maximum number of items that a node returns
 	spare := 0

@@ -43,7 +43,8 @@ func NewPlayer(
 // release.
 var ErrNoRelease = errors.New("the first run did not release a model")
 
-// Begin imports the periods that are not scored, and trains the first model on them.
+// Begin imports the initial periods, which are used only for training, and trains the first model
+// on them.
 func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 	for _, batch := range batches {
 		for node, rows := range batch.Rows {
@@ -67,8 +68,9 @@ func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
 	return nil
 }
 
-// Play scores the predictions for a period's rows, and then delivers the rows to the nodes. The
-// rows are imported or, if the feedback argument is true, sent as feedback on the predictions.
+// Play replays one period. It requests predictions for the period's rows, evaluates them against
+// the labels, and then delivers the rows to the nodes. If feedback is true, the labels are sent as
+// feedback on those predictions. Otherwise the rows are imported.
 func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period, error) {
 	scored := &Period{Name: batch.Name, x: batch.x}
 	var arrived []string

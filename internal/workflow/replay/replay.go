@@ -29,13 +29,16 @@ const Day = 24 * time.Hour
 type Config struct {
 	Job      *choirv1.SubmitJobRequest // built from a description modified by AdaptJob
 	Encoders map[string][]byte         // files of the job's encoders, by digest
-	// Feedback delivers scored rows as feedback on their predictions instead of as imports.
+	// Feedback selects how nodes receive rows after predicting them. If it is true, the labels are
+	// sent as feedback on the predictions. Otherwise the rows are imported.
 	Feedback     bool
-	Coordinators int           // 0 means 1
+	Coordinators int           // number of coordinators; 0 means 1
 	Log          *slog.Logger  // logger for nodes and coordinators; may be nil
 	Progress     func(*Period) // called after each scored period; may be nil
 
-	OnUpload func(node string) // called, and waited for, before a node sends an update; may be nil
+	// OnUpload is called before a node sends an update, and the node waits until it returns. It may
+	// be nil.
+	OnUpload func(node string)
 }
 
 // Run replays a whole file. It removes the nodes' directories before it returns.
@@ -50,7 +53,8 @@ func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 	}
 	for i := f.first; i < len(f.periods); i++ {
 		scored, err := p.Play(ctx, f.periods[i], c.Feedback)
-		// Skip the job's run after the last period, because no rows remain to score its release.
+		// Let the job retrain after each period except the last. After the last period, no rows
+		// remain on which to evaluate a new release.
 		if err == nil && i+1 < len(f.periods) {
 			scored.Activity, err = p.NextDay(ctx)
 		}
