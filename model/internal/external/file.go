@@ -23,7 +23,7 @@ func parseDescription(f *safetensors.File) (*External, error) {
 	if err := safetensors.StrictJSON([]byte(cmp.Or(f.Metadata[Key], "{}")), e); err != nil {
 		return nil, fmt.Errorf("header: %w", err)
 	}
-	// make both maps non-nil
+	// The JSON may omit either map. Copying the maps ensures that neither is nil.
 	e.Frozen, e.Types = maps.Collect(maps.All(e.Frozen)), maps.Collect(maps.All(e.Types))
 	return e, nil
 }
@@ -78,7 +78,9 @@ func Decode(f *safetensors.File) (e *External, params []float32, err error) {
 			size, t.Body = size+len(t.Body), nil
 			e.trained = append(e.trained, t)
 		} else {
-			t.Body = slices.Clone(t.Body) // copy, so that only the parameters keep the file in memory
+			// Copy the tensor's data, so that the file's memory can be freed once the parameters
+			// are no longer used.
+			t.Body = slices.Clone(t.Body)
 			e.fixed = append(e.fixed, t)
 		}
 	}

@@ -29,7 +29,7 @@ func tiesOf(f *safetensors.File) tiedTensors {
 	return tied
 }
 
-// matches reports whether a pattern matches any name of a tensor.
+// matches reports whether any of the patterns matches the tensor's name or one of its aliases.
 func (t tiedTensors) matches(patterns []string, name string) bool {
 	return matches(patterns, name) ||
 		slices.ContainsFunc(t[name], func(alias string) bool { return matches(patterns, alias) })

@@ -16,8 +16,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Layer kinds that select co-occurrence counts: on their own (CountsKind), or mixed with the scores
-// of a network (MixedKind).
+// Layer kinds for recommenders that use co-occurrence counts (how often items occur near each
+// other). CountsKind uses only these counts. MixedKind combines the counts with the scores of a
+// neural network.
 const (
 	CountsKind = "counts"
 	MixedKind  = "mix-counts"
@@ -36,11 +37,15 @@ const (
 type counts struct {
 	name                 string
 	items, maxNeighbours int
-	positionWeights      []float32   // weight of each position in the history
-	repeats              bool        // whether an item may be its own neighbour
-	base                 *nn.Network // if nil, item popularity is the base distribution
-	offset               int         // index of the first parameter computed from counts
-	tensors              flat.Layout // layout of the parameters computed from counts
+	positionWeights      []float32 // weight of each position in the input list of recent items
+	repeats              bool      // whether an item may be recommended as a successor of itself
+	// base is the neural network whose scores are mixed with the co-occurrence counts. If it is
+	// nil, item popularity is used instead.
+	base *nn.Network
+	// offset is the index in the model's parameters at which the co-occurrence tensors start.
+	offset int
+	// tensors is the layout of the parameters that are computed from co-occurrence counts.
+	tensors flat.Layout
 }
 
 var (
@@ -53,11 +58,13 @@ var (
 )
 
 const (
-	// MaxCountedItems is the maximum number of items in a counts model. The limit exists because
-	// nodes send a count for every pair of items.
+	// MaxCountedItems is the maximum number of items in a recommender that uses co-occurrence
+	// counts. The limit exists because nodes send a count for every pair of items.
 	MaxCountedItems = 5000
-	// The neighbours' votes receive at most this fraction of the total probability:
-	// standaloneWeight if the model has no network, and mixedWeight if it has one.
+	// A prediction mixes co-occurrence frequencies with a second distribution. These constants are
+	// the largest fraction of the probability that comes from the frequencies. standaloneWeight
+	// applies if the second distribution is item popularity, and mixedWeight if it comes from a
+	// neural network.
 	standaloneWeight = .99
 	mixedWeight      = .75
 	// minProbability is a lower bound on probabilities that keeps their logarithms finite.
@@ -96,7 +103,8 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 	return c, nil
 }
 
-// newCounts validates the last layer of s and returns the counts family that it describes.
+// newCounts validates the last layer of s and returns the co-occurrence recommender that this layer
+// describes.
 func newCounts(s nn.Spec) (*counts, error) {
 	last := len(s.Layers) - 1
 	l, placed := s.Layers[last], CheckSingleLayer(s) == nil
@@ -154,7 +162,9 @@ func (c *counts) checkTables(s *schemas.Schema) error {
 	return c.base.CheckTables(s)
 }
 
-// split slices the parameters computed from counts into their three tensors.
+// split divides the co-occurrence parameters into three tensors: the relative frequencies (shares)
+// and the ids (neighbours) of the items that occur most often near each item, and the popularity of
+// each item.
 func (c *counts) split(counted []float32) (shares, neighbours, popularity []float32) {
 	n := c.items * c.maxNeighbours
 	return counted[:n], counted[n : 2*n], counted[2*n:][:c.items]
@@ -184,12 +194,13 @@ func (c *counts) int8Predictor(tensors []flat.Int8Tensor) family.Predictor {
 	return p
 }
 
-// countsPredictor implements family.Predictor for the counts family.
+// countsPredictor implements family.Predictor for recommenders that use co-occurrence counts.
 type countsPredictor struct {
 	*counts
 	counted []float32
-	scores  *nn.Predictor // nil without a network
-	free    sync.Pool     // *[]float32 buffers for the softmax of one example's scores
+	// scores runs the model's neural network. It is nil if the model has no network.
+	scores *nn.Predictor
+	free   sync.Pool // *[]float32 buffers for the softmax of one example's scores
 }
 
 func (p *countsPredictor) Predict(x, out []float32) {
@@ -214,8 +225,8 @@ func (p *countsPredictor) Predict(x, out []float32) {
 	}
 }
 
-// vote writes to out the probability that each item receives as a neighbour of the items in
-// history.
+// vote writes to out a probability for each item, based on how often that item occurred near the
+// items in the given history. Recent positions in the history can have more weight.
 func (p *countsPredictor) vote(out, history []float32) {
 	shares, neighbours, _ := p.split(p.counted)
 	clear(out)

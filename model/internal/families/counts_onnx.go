@@ -2,9 +2,9 @@ package families
 
 import "choir.example/model/internal/onnx"
 
-// onnx adds the model to an ONNX graph. For each history position, the graph scatters the
-// neighbours' shares into a vector over all items. A matrix product with the position weights then
-// sums these vectors.
+// onnx adds the co-occurrence recommender to an ONNX graph. For each item in the input history, the
+// graph builds a vector with the relative frequencies of the items that occur near it. A matrix
+// product then sums these vectors, weighted by their position in the history.
 func (c *counts) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value {
 	var scores onnx.Value
 	if c.base != nil {

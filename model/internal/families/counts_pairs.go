@@ -10,7 +10,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// pairWeights[i] is the weight of a pair of items that are i+1 positions apart.
+// pairWeights[i] is the amount that is added to the co-occurrence count of two items when they
+// occur i+1 positions apart.
 var pairWeights = [...]int32{12, 6, 4, 3, 2}
 
 const (
@@ -22,13 +23,15 @@ const (
 	countSmoothing = 800
 )
 
-// pairTally implements the round that collects counts. Each node sends how often items followed
-// each other. The sum of these tables is exactly the table of the pooled data.
+// pairTally implements the round that collects co-occurrence counts. Each node sends a table of how
+// often each item followed each other item. The sum of these tables equals the table that would be
+// computed from all nodes' data together.
 type pairTally struct{ *counts }
 
 func (p pairTally) Len() int { return p.items * p.items }
 
-// Bounds returns the largest possible count, which occurs when every history repeats a single item.
+// Bounds returns the largest co-occurrence count that a node with the given number of examples can
+// report. That count is reached if all examples consist of one repeated item.
 func (p pairTally) Bounds(examples int64) []family.Span {
 	var each int64
 	for _, weight := range pairWeights {
@@ -37,7 +40,8 @@ func (p pairTally) Bounds(examples int64) []family.Span {
 	return []family.Span{{Len: p.Len(), Stride: 1, Max: min(examples*each, maxPair)}}
 }
 
-// Examples returns the number of examples. It sums row 0, in which each example is counted once.
+// Examples returns the number of examples that were counted in the co-occurrence table. Each
+// example adds exactly 1 to row 0 of the table, so the result is the sum of that row.
 func (p pairTally) Examples(table []int32) (examples int64) {
 	for _, n := range table[:p.items] {
 		examples += int64(n)
@@ -82,8 +86,8 @@ func (p pairTally) ContributeFrom(
 	return table, nil
 }
 
-// count adds examples to the table. first is the index of the first example, for use in error
-// messages.
+// count adds the item pairs of the examples to the co-occurrence table. Error messages number the
+// examples starting from the argument named first.
 func (p pairTally) count(table []int32, first int, x, y []float32) error {
 	items, width := p.items, len(p.positionWeights)
 	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
@@ -109,8 +113,9 @@ func (p pairTally) count(table []int32, first int, x, y []float32) error {
 
 func (p pairTally) Advance(params []float32, table []int64) { setCounts(p, params, table) }
 
-// Advance is like t.Advance, but accepts an int32 or int64 sum. It avoids copying the large table
-// of pair counts.
+// Advance updates params from the sum of the nodes' updates, as t.Advance does, but also accepts an
+// int32 sum. A table of co-occurrence counts is large, so it is used directly instead of being
+// copied to int64.
 func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
 	if p, ok := t.(pairTally); ok {
 		setCounts(p, params, sum)
@@ -123,8 +128,10 @@ func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
 	t.Advance(params, wide)
 }
 
-// setCounts recomputes the shares, neighbours and popularity in params from the summed table.
-// Negative counts, which only a Byzantine node would send, are treated as 0.
+// setCounts recomputes the recommender's parameters from the co-occurrence table summed over all
+// nodes. It stores each item's popularity, and the ids and relative frequencies of the items that
+// occur most often near it. Negative counts, which only a Byzantine node would send, are treated as
+// 0.
 func setCounts[T int32 | int64](p pairTally, params []float32, table []T) {
 	clear(params[p.offset:])
 	shares, neighbours, popularity := p.split(params[p.offset:])

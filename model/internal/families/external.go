@@ -39,7 +39,7 @@ func compileExternal(s nn.Spec) (*Compiled, error) {
 	return c, nil
 }
 
-// the job's file supplies the initial parameters
+// Init does nothing, because the initial parameters come from the job's model file.
 func (external) Init([]float32, uint64)               {}
 func (external) Tally(_, _ uint64) family.Tally       { return nil }
 func (external) Predictor([]float32) family.Predictor { return RemotePredictor(nil) }

@@ -28,14 +28,16 @@ import (
 
 // familyDef describes a model family and how to compile its architectures.
 type familyDef struct {
-	kind    string // kind of the last layer, which selects the family
-	fields  string // fields that the layer accepts besides name, kind and from
+	kind string // kind of the last layer, which selects the family
+	// fields lists the settings that this kind of layer accepts, separated by spaces. It omits
+	// "name", "kind" and "from", which all layers accept.
+	fields  string
 	part    capability.Part
 	compile func(s nn.Spec) (*Compiled, error)
 }
 
-// familyDefs lists the families. An architecture that contains none of these layer kinds is a
-// neural network.
+// familyDefs lists each model family with the layer kind that selects it. An architecture that
+// contains none of these layer kinds is a neural network.
 var familyDefs = []familyDef{
 	{CountsKind, "units dim recency", countsPart, compileCounts},
 	{MixedKind, "units dim recency", mixedPart, compileCounts},
@@ -68,13 +70,15 @@ func familyOf(layers []nn.LayerSpec) (r familyDef, layer int) {
 // depending on the layers.
 func Part(layers []nn.LayerSpec) capability.Part {
 	r, layer := familyOf(layers)
-	if layer >= 0 && layers[layer].Trees > 0 { // each round grows one tree
+	// Each round adds one tree, so a tree model normally needs as many rounds as it has trees.
+	if layer >= 0 && layers[layer].Trees > 0 {
 		r.part.UsualRounds = uint64(layers[layer].Trees)
 	}
 	return r.part
 }
 
-// Kinds returns the fields that each layer kind accepts besides name, kind and from.
+// Kinds maps each layer kind to the settings that it accepts. The lists omit "name", "kind" and
+// "from", which all layers accept.
 func Kinds() map[string]string {
 	kinds := nn.Kinds()
 	for _, r := range familyDefs {
@@ -92,9 +96,12 @@ type Compiled struct {
 	// Trained is the part of the model that is trained with gradients; its parameters come first.
 	// It points to this Compiled if the whole model is trained that way, and is nil if no part is.
 	Trained *Compiled
-	// the neural network in Trained; nil if there is none or an external trainer runs it
-	Net   *nn.Network
-	runBy error // non-nil if another program must run the model
+	// Net is the neural network that is trained with gradients. It is nil if the model has no
+	// network, or if an external trainer runs the model.
+	Net *nn.Network
+	// runBy is the error to return when choir is asked for an operation on a model that only
+	// another program can run. It is nil for other models.
+	runBy error
 
 	// Compile sets the fields below.
 	Spec nn.Spec
@@ -141,8 +148,8 @@ func (r familyDef) build(s nn.Spec) (*Compiled, error) {
 	return c, err
 }
 
-// AddLast appends the last layer of s, which selects the family, to c.Layers. It places the layer's
-// tensors after the existing tensors.
+// AddLast appends the last layer of the architecture s to c.Layers, and appends that layer's
+// tensors to c.Tensors. The last layer is the one that determines the model family.
 func (c *Compiled) AddLast(s nn.Spec, output []int, flops int64, tensors ...flat.Tensor) {
 	i := len(s.Layers) - 1
 	name, before := s.LayerName(i), c.Tensors.Size()
@@ -174,8 +181,8 @@ type (
 	columnReader interface {
 		checkTables(s *schemas.Schema) error
 	}
-	// paramChecker is implemented by families whose parameters include indices, so that some finite
-	// values are invalid.
+	// paramChecker is implemented by families that must validate their parameters. Some of these
+	// parameters are indices, so being finite is not enough to make them valid.
 	paramChecker interface {
 		checkParams(params []float32) error
 	}

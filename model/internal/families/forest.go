@@ -97,6 +97,7 @@ func (f importedForest) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Va
 		params, names = append(params, w.Floats...), append(names, g.AddWeight(w))
 	}
 	depths, _ := f.View(params).Depths() // Export has already validated the parameters
-	// Use a depth of at least 1, so that the graph uses every tensor.
+	// If every tree is a single leaf, the depth is 0. Use 1 instead, so that the ONNX graph still
+	// uses all of the forest's tensors.
 	return f.ONNX(g, names, int(cmp.Or(slices.Max(depths), 1)), input.Name)
 }

@@ -8,15 +8,18 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// hasItemTable is implemented by families that store per-item parameters after the parameters that
-// are trained with gradients.
+// hasItemTable is implemented by recommender families that keep statistics for each item, such as
+// its popularity. In the parameter vector, these statistics follow the parameters that are trained
+// with gradients.
 type hasItemTable interface {
 	itemTable(params []float32) itemTable
 }
 
-// itemTable is a view of a family's per-item parameters.
+// itemTable holds a recommender's statistics for each item: its popularity, and the ids and
+// relative frequencies of the items that occur most often near it. The slices point into the
+// model's parameters.
 type itemTable struct {
-	maxNeighbours      int // number of neighbours stored per item
+	maxNeighbours      int // number of co-occurring items that are stored for each item
 	shares, neighbours []float32
 	popularity         []float32
 }
@@ -50,7 +53,8 @@ func (c *Compiled) Inherit(old *Compiled, oldParams []float32, ids []int) ([]flo
 		}
 	}
 	if was, ok := old.itemTable(oldParams); ok {
-		now, _ := c.itemTable(params) // c has a table too, because its layers match
+		// The new model has the same layers as the old one, so it also has per-item statistics.
+		now, _ := c.itemTable(params)
 		now.inherit(was, ids)
 	}
 	return params, nil
@@ -80,7 +84,8 @@ func (c *Compiled) inheritTrained(
 	if c.Net == nil || c.Spec.Layers[len(c.Spec.Layers)-1].Kind != "dense" {
 		return errors.New("the network must end in a dense layer that scores the items")
 	}
-	scores := len(c.Tensors) - 2 // the last layer's weight and bias
+	// The last two tensors are the weights and bias of the layer that scores the items.
+	scores := len(c.Tensors) - 2
 	for i, t := range c.Tensors {
 		was := old.Tensors[i]
 		into, values := params[t.Offset:][:t.Len()], from[was.Offset:][:was.Len()]
@@ -121,8 +126,9 @@ func (c *counts) itemTable(params []float32) itemTable {
 	return t
 }
 
-// inherit copies the old table's entries to their new ids. New items have no neighbours and zero
-// popularity until a round counts them.
+// inherit copies each item's statistics from the old table to the item's new id. An item that is
+// not in the old table has no co-occurring items and zero popularity until the next round that
+// collects counts.
 func (t itemTable) inherit(old itemTable, ids []int) {
 	for id, now := range ids {
 		t.popularity[now] = old.popularity[id]

@@ -3,8 +3,8 @@ package families
 import "math"
 
 // logInPlace replaces each probability with its natural logarithm. Values below minProbability are
-// raised to it first, and NaN and +Inf are left unchanged. It avoids math.Log and max, which would
-// take a quarter of a recommender's prediction time in WebAssembly.
+// treated as minProbability, and NaN and +Inf are left unchanged. The function avoids math.Log and
+// the built-in max, which would take a quarter of a recommender's prediction time in WebAssembly.
 func logInPlace(row []float32) {
 	const low = 0x3f3504f3 // the bits of √½
 	for k, v := range row {

@@ -69,8 +69,9 @@ func (c *Compiled) readVerbatim(g *onnxfile.Graph, params []float32) error {
 	return nil
 }
 
-// firstMarker is the bit pattern of the smallest normal float32. readPermuted marks parameter i
-// with the bits firstMarker+i.
+// firstMarker is the bit pattern of the smallest normal float32. To trace where an ONNX export puts
+// each parameter, readPermuted exports a dummy model in which parameter i has the bit pattern
+// firstMarker+i.
 const firstMarker = 1 << 23
 
 // readPermuted reads tensors that the export transposed, reordered or padded. To find out where
@@ -85,11 +86,13 @@ func (c *Compiled) readPermuted(g *onnxfile.Graph, params []float32) error {
 	if err != nil {
 		return err
 	}
-	// Graphs omit parameters that no prediction uses, such as the popularity in mix-counts.
+	// The ONNX graph omits parameters that predictions do not use, such as item popularity in a
+	// mix-counts layer. Clear params so that those parameters are 0.
 	clear(params)
 	axes := dequantisedAxes(g)
 	for name, marks := range marked.Constants {
-		if strings.Contains(name, "/") { // a layer's internal constant, not a parameter
+		// A name with a slash belongs to a layer's internal constant, not to a parameter.
+		if strings.Contains(name, "/") {
 			continue
 		}
 		values := valuesOf(g, name, axes[name])
@@ -97,7 +100,8 @@ func (c *Compiled) readPermuted(g *onnxfile.Graph, params []float32) error {
 			return fmt.Errorf("tensor %s is missing or has the wrong shape", name)
 		}
 		for i, mark := range marks.Floats {
-			if at := math.Float32bits(mark) - firstMarker; at < uint32(len(params)) { // not padding
+			// An index that is out of range means that the value is padding, not a parameter.
+			if at := math.Float32bits(mark) - firstMarker; at < uint32(len(params)) {
 				params[at] = values[i]
 			}
 		}

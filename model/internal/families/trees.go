@@ -34,7 +34,9 @@ const (
 	defaultBins  = 32
 	defaultRate  = .12
 	maxTrees     = 10_000
-	// with many classes, the default number of trees is lowered to stay within this total
+	// defaultLeafValues limits the total number of leaf values when a job does not set the number
+	// of trees. Each leaf has one value per class, so a label with many classes gets fewer trees by
+	// default.
 	defaultLeafValues = 1 << 22
 	maxLeaves         = 1 << 24
 )
@@ -183,8 +185,8 @@ func (b boostedTrees) checkTables(s *schemas.Schema) error {
 
 var _ family.Growing = boostedTrees{}
 
-// TypicalBytes estimates the sizes of a model and of an update. It assumes at most 100 trees in the
-// model and two bytes for each sum in the update.
+// TypicalBytes estimates the sizes in bytes of a model and of an update. It assumes that the model
+// has at most 100 trees, and that each summed statistic in the update takes two bytes.
 func (b boostedTrees) TypicalBytes() (model, update int64) {
 	_, splits, leaves, _ := b.Sizes()
 	return 4 * int64((splits+leaves)/b.Trees*min(b.Trees, 100)), int64(b.Len())
@@ -243,8 +245,8 @@ func (b boostedTrees) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Valu
 	for _, w := range weights {
 		params = append(params, w.Floats...)
 	}
-	// The graph replaces the splits with lookup tables. Store the original tensors in the metadata
-	// so that the file can be imported again.
+	// The ONNX graph stores the trees' splits as lookup tables, not as the model's original
+	// tensors. Store those tensors in the metadata, so that choir can import the file again.
 	state, splits, leaves, sets := weights[0], weights[1], weights[2], weights[3]
 	g.StoreInMetadata(state.Name, state.Floats)
 	g.StoreInMetadata(splits.Name, flat.TrimTrailingZeros(splits.Floats))

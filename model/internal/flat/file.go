@@ -28,7 +28,9 @@ func (l Layout) Encode(
 		return file, err
 	}
 	bodies, end := map[string][]byte{}, len(file)
-	for _, t := range slices.Backward(ts) { // safetensors.Encode sorted ts into file order
+	// safetensors.Encode has sorted ts into file order, so each tensor's data can be located by
+	// walking backwards from the end of the file.
+	for _, t := range slices.Backward(ts) {
 		bodies[t.Name], end = file[end-len(t.Body):end], end-len(t.Body)
 	}
 	for _, t := range l {
@@ -104,8 +106,8 @@ func (l Layout) FromFile(
 	}
 	// Check all tensors before allocating, so that a small file cannot cause a large allocation.
 	// Even a sparse tensor takes one bit per weight in the file, so the allocation is at most eight
-	// times the file size. Only tensors marked Grows, whose trailing zeros are omitted, add to
-	// that.
+	// times the file size. The exception is tensors with Grows set: the file omits their trailing
+	// zeros, so they can need more memory.
 	for _, t := range l {
 		if err := t.checkFile(file, int8 && t.numScales() > 0); err != nil {
 			return nil, nil, err
@@ -201,7 +203,8 @@ func FileShape(t Tensor) []int {
 	return append([]int{t.Outputs()}, t.Shape[:len(t.Shape)-1]...)
 }
 
-// auxName returns the name of a companion tensor of int8 weights. role is "scale" or "mask".
+// auxName returns the name under which a file stores the quantisation scales or the sparsity mask
+// of the int8 tensor t. The role is "scale" or "mask".
 func (t Tensor) auxName(role string) string {
 	at := strings.LastIndex(t.Name, "weight")
 	return t.Name[:at] + role + t.Name[at+len("weight"):]

@@ -9,7 +9,7 @@ import (
 // the smallest magnitudes. Among equal magnitudes, earlier weights are pruned first.
 func (l Layout) Prune(params []float32, share float64) {
 	sizes := make([]float32, 0, len(params))
-	var weights [][]float32 // the tensors that are quantised to int8
+	var weights [][]float32 // Only weight matrices and embedding tables are pruned.
 	for _, t := range l {
 		if t.numScales() > 0 {
 			weights = append(weights, params[t.Offset:][:t.Len()])

@@ -14,15 +14,15 @@ import (
 // Tensor is a named part of the flat parameters.
 type Tensor struct {
 	Name   string // the layer's name, a dot and the tensor's role, as in dense1.weight
-	Shape  []int  // in memory order, row-major
+	Shape  []int  // length of each axis; the values are stored in row-major order
 	Offset int    // index of its first value in the flat parameters
 	// Weight marks a weight matrix whose last axis is the output axis. Files store that axis first,
 	// as other frameworks do, and int8 quantisation uses one scale per output.
 	Weight bool
 	// Table marks an embedding table with one row per id. Int8 quantisation uses one scale per row.
 	Table bool
-	// Grows marks a vector that is filled progressively from its start. Files omit its trailing
-	// zeros.
+	// Grows marks a vector that training fills gradually from its start, such as the leaves of
+	// boosted trees. The unused part is zero, and model files omit these trailing zeros.
 	Grows bool
 	// Frozen marks a tensor that training does not change. Files store frozen tensors after all
 	// others.

@@ -34,15 +34,18 @@ type Shape struct {
 	Inputs, Trees, Nodes, Leaves int
 	Width                        int // number of values per leaf
 	Sums, Outputs                int
-	Link                         string // a link constant such as Logit, or empty for none
+	// name of the link function, such as Logit; empty if there is none
+	Link string
 }
 
 // Forest is a tree ensemble whose slices point into a model's flat parameters. All-zero parameters
 // form a valid forest.
 type Forest struct {
 	Shape
-	Roots   []float32 // the root node of each tree
-	Targets []float32 // for each tree, the index of the first sum to which its leaf values are added
+	Roots []float32 // the root node of each tree
+	// Targets holds, for each tree, the index of the raw score to which the tree's leaf value is
+	// added. A leaf with several values adds them to consecutive scores, starting at this index.
+	Targets []float32
 	// Children holds the offset from each node to its left child, or 0 for a leaf. The right child
 	// directly follows the left child. Children come after their parents, so there are no cycles.
 	// Nodes may share children.
@@ -51,9 +54,9 @@ type Forest struct {
 	// missing value (NaN) goes left, and 2i+1 if it goes right. For a leaf, the entry is the leaf's
 	// row in Values.
 	SplitInputs []float32
-	Thresholds  []float32 // each node's threshold; greater values go right
+	Thresholds  []float32 // threshold of each node; inputs above it go to the right child
 	Values      []float32 // leaf values, Leaves × Width
-	Base        []float32 // initial value of each sum
+	Base        []float32 // value of each raw score before the trees' leaf values are added
 	Mix         []float32 // weights of the final dense layer, Sums × Outputs
 	Shift       []float32 // bias of the final dense layer
 }

@@ -6,16 +6,21 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// Link functions convert a sum of leaf values to a logit or a regression value. The empty link is
-// the identity.
+// A link function converts a raw score (a sum of the trees' leaf values) to a logit or a regression
+// value. An empty link name leaves the score unchanged.
 const (
-	Logit      = "logit"       // the sum is the probability of the positive class
-	Log        = "log"         // the sums are class probabilities
-	LogSigmoid = "log-sigmoid" // each sum is a one-vs-rest logit
-	Exp        = "exp"         // the sum is the logarithm of the prediction
-	Sigmoid    = "sigmoid"     // the sum is the logit of a prediction between 0 and 1
-	// MeanLogit averages several binary classifiers. Each sum is one classifier's logit, and all
-	// sums are replaced with the logit of the mean probability.
+	// Logit is used if the raw score is the probability of the positive class.
+	Logit = "logit"
+	// Log is used if the raw scores are class probabilities.
+	Log = "log"
+	// LogSigmoid is used if each raw score is a one-vs-rest logit.
+	LogSigmoid = "log-sigmoid"
+	// Exp is used if the raw score is the logarithm of the prediction.
+	Exp = "exp"
+	// Sigmoid is used if the raw score is the logit of a prediction between 0 and 1.
+	Sigmoid = "sigmoid"
+	// MeanLogit averages several binary classifiers. Each raw score is one classifier's logit, and
+	// every score is replaced with the logit of the classifiers' mean probability.
 	MeanLogit = "mean-logit"
 )
 
@@ -32,7 +37,8 @@ type link struct {
 }
 
 var links = map[string]link{
-	// the predictor then calls meanLogit on the results
+	// For MeanLogit, the Go function only converts each logit to a probability. The predictor then
+	// averages these probabilities by calling meanLogit.
 	MeanLogit: {func(x float64) float64 { return 1 / (1 + math.Exp(-x)) },
 		func(g *onnx.Graph, x string) string {
 			p := g.Op("ReduceMean", []string{g.Unary("Sigmoid", x)}, onnx.IntsAttribute("axes", 1))
@@ -65,7 +71,8 @@ func onnxLogit(g *onnx.Graph, p string) string {
 	return g.Binary("Sub", onnxLog(g, p), onnxLog(g, g.Binary("Sub", g.Scalar(1), p)))
 }
 
-// meanLogit replaces each probability in shares with the logit of their mean.
+// meanLogit computes the mean of the given probabilities, and overwrites every element with the
+// logit of that mean.
 func meanLogit(shares []float64) {
 	var sum float64
 	for _, p := range shares {

@@ -25,13 +25,14 @@ func (s Shape) ONNX(g *onnx.Graph, tensors []string, depth int, input string) on
 		node = g.Binary("Add", g.Binary("Add", node, g.Gather(children, node, 0)),
 			g.Binary("Mul", ids(right), g.Gather(splits, node, 0)))
 	}
-	leaves := g.Gather(values, g.Gather(reads, node, 0), 0) // [batch, trees, width]
+	// The leaf values have the shape [batch, trees, values per leaf].
+	leaves := g.Gather(values, g.Gather(reads, node, 0), 0)
 	sums := g.Binary("Add", s.onnxSums(g, leaves, targets), base)
 	out := g.Binary("Add", g.Binary("MatMul", links[s.Link].onnx(g, sums), mix), shift)
 	return onnx.Value{Name: out, Shape: []int{s.Outputs}}
 }
 
-// onnxSums adds the operators that accumulate each leaf value into its target sum.
+// onnxSums adds the ONNX operators that sum the trees' leaf values into the forest's raw scores.
 func (s Shape) onnxSums(g *onnx.Graph, leaves, targets string) string {
 	if s.Width == s.Sums {
 		return g.Op("ReduceSum", []string{leaves, g.Ints(1)}, onnx.IntAttribute("keepdims", 0))

@@ -15,7 +15,7 @@ type Predictor struct {
 	nodes      []node
 	groups     []treeGroup
 	link       func(float64) float64
-	workspaces sync.Pool // of *workspace
+	workspaces sync.Pool // reusable *workspace values, one for each concurrent prediction
 }
 
 // node is a tree node prepared for branchless traversal. Its key field is an index into
@@ -32,8 +32,8 @@ type node struct {
 // lanes is the number of trees that are walked at once.
 const lanes = 8
 
-// treeGroup is a set of trees that are walked together. Unused lanes repeat the last tree and do
-// not contribute to the sums.
+// treeGroup is a set of trees that the predictor traverses together. If there are too few trees to
+// fill the group, the remaining slots repeat the last tree, and their results are ignored.
 type treeGroup struct {
 	roots   [lanes]uint32
 	targets [lanes]uint16
@@ -43,9 +43,10 @@ type treeGroup struct {
 
 // workspace is the scratch memory for one prediction.
 type workspace struct {
-	// keys holds the inputs as integers (see SortKey). Entry 0 is the smallest possible key. Each
-	// input then has two entries, which are normally equal. For a missing input, the first is the
-	// smallest possible key and the second the largest, so that a split can send it either way.
+	// keys holds the input row, converted to integers that sort in the same order (see SortKey).
+	// Entry 0 is the smallest int32. Each input then has two entries: a split reads the first if it
+	// sends missing values left, and the second if it sends them right. Both entries normally hold
+	// the input's value. For a missing input, they hold the smallest and the largest int32.
 	keys []int32
 	sums []float64
 }
@@ -135,12 +136,13 @@ func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
 	}
 	for range depth {
 		if step(0)|step(1)|step(2)|step(3)|step(4)|step(5)|step(6)|step(7) == 0 {
-			return // every tree has reached a leaf, because only leaves use key 0
+			return // Only leaves have key 0, so all trees in the group have reached a leaf.
 		}
 	}
 }
 
-// add adds the values of a group's leaves to the sums.
+// add adds the values of the leaves that the trees in g have reached to the forest's raw scores
+// (sums).
 func (p *Predictor) add(sums []float64, g *treeGroup, at *[lanes]uint32) {
 	nodes, values := p.nodes, p.Values
 	switch leaves := at[:g.trees]; {

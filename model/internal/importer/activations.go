@@ -80,9 +80,9 @@ func clip(f *formula, c *call) value {
 	return x.withTypeOf(c.args[0])
 }
 
-// softmax imports Softmax and LogSoftmax. If the operator spans all values of a row, softmax adds a
-// placeholder layer, whose kind does not exist in package nn. The finish method later removes the
-// placeholder or replaces it with supported layers.
+// softmax imports Softmax and LogSoftmax. An operator that normalises all values of an example
+// becomes a temporary placeholder layer, which package nn cannot run. At the end of the import,
+// builder.finish removes the placeholder or replaces it with supported layers.
 func softmax(f *formula, c *call, x value) value {
 	// Before opset 13, softmax spans the given axis and all later axes.
 	old, absent := c.graph.Opsets[""] < 13, int64(-1)
@@ -110,8 +110,8 @@ func softmax(f *formula, c *call, x value) value {
 	return x.viewOn(nn.LayerSpec{Kind: strings.ToLower(c.Op)})
 }
 
-// composeSoftmaxes replaces each softmax placeholder in the network with an equivalent sequence of
-// supported layers. The last argument is the network's output layer.
+// composeSoftmaxes replaces each temporary softmax layer with an equivalent sequence of layers that
+// package nn supports. It is given the network's output layer.
 func (b *builder) composeSoftmaxes(last *layer) error {
 	layers, _ := topologicalOrder(last)
 	f := &formula{builder: b}

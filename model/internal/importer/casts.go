@@ -38,7 +38,8 @@ func (b *builder) castToBool(v value) (value, error) {
 }
 
 func castLike(c *call) (value, error) {
-	if !c.args[1].float { // the importer does not track which integer type a tensor has
+	// The importer does not track integer types, so it cannot determine which one to cast to.
+	if !c.args[1].float {
 		return value{}, unsupported("a cast to an integer type")
 	}
 	return c.castValue(c.args[0], onnxfile.Float)

@@ -67,9 +67,9 @@ func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 }
 
 // boosterClasses returns class names for a binary XGBoost or LightGBM model, whose file does not
-// store them. The second class is normally the positive one, and the result is then nil. However,
-// the libraries sort the classes, so a positive class named "0" or "no" comes first. For such a
-// name, the result lists the positive class first.
+// store them. It is given the name of the positive class. The libraries sort the classes, so the
+// positive class normally comes second, and the result is then nil. A positive class with a name
+// such as "0" or "no" sorts first, so the result lists that name first.
 func boosterClasses(positive string) []string {
 	yes, err := schemas.ParseBoolean(positive)
 	if positive == "" || err != nil || yes {
@@ -78,7 +78,8 @@ func boosterClasses(positive string) []string {
 	return []string{positive, ""}
 }
 
-// mapForest replaces the n outputs of a forest with one new output for each of the given mappings.
+// mapForest changes the n outputs of a forest. Each given mapping defines one new output as a
+// linear function of the old outputs.
 func (r Result) mapForest(n int, to []outputMapping) (Result, error) {
 	if len(to) > forest.MaxSums {
 		return r, fmt.Errorf("the label has %d classes, but a forest supports at most %d; reduce the "+

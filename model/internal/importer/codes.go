@@ -9,9 +9,10 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// withCodes adds layers that replace each category index in the input with the numeric code that
-// the graph expects, and returns their output. Embedding layers read the input directly instead.
-// The added layers therefore remain in the network only if the graph uses a code as a number.
+// withCodes handles category columns that the graph expects as numeric codes instead of indices. It
+// adds layers that convert each index in the input to its code, and returns their output. Embedding
+// layers bypass the conversion and read the input directly, so the added layers remain in the
+// network only if the graph does arithmetic with a code.
 func (b *builder) withCodes(v value) (value, error) {
 	var columns []*Column
 	var sources []int32
@@ -25,8 +26,9 @@ func (b *builder) withCodes(v value) (value, error) {
 	if columns == nil {
 		return v, nil
 	}
-	// The layers one-hot encode the index, multiply by the codes and sum the result. An embedding
-	// table would be simpler, but int8 quantisation and pruning would change the codes.
+	// To look up a category's numeric code, one-hot encode its index, multiply by the list of codes
+	// and sum the result. An embedding table would be simpler, but int8 quantisation and pruning
+	// would change the codes.
 	f := &formula{builder: b}
 	if err := chargeBudget(&b.indexBudget, 8, len(columns), limit); err != nil {
 		return value{}, err
@@ -81,14 +83,14 @@ func codeStatistics(columns []*Column) (all []schemas.Spread) {
 type origin struct {
 	index         int
 	coded         bool
-	factor, shift float64 // always integers
+	factor, shift float64 // Both are always whole numbers, although they are stored as floats.
 }
 
 func (o origin) isInput() bool { return !o.coded && o.factor == 1 && o.shift == 0 }
 
-// originOf traces one element of l's output back to the network's input. The place argument is the
-// index of the element. The boolean result is false unless the element is an integer affine
-// function of a single input.
+// originOf traces the element at the given index of l's output back to the network's input. ok is
+// true only if the element equals factor·x + shift for a single input x, where the factor and the
+// shift are integers.
 func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 	for o.factor = 1; chargeBudget(&b.indexBudget, 1+len(l.from)+len(l.Spans)) == nil; {
 		position, channel := place/l.channels(), place%l.channels()
@@ -146,8 +148,8 @@ func (l *layer) source(channel int) (*layer, int) {
 	return nil, 0
 }
 
-// holdsIntegers reports whether v contains only integers, because it is a mask or derives from id
-// and category inputs.
+// holdsIntegers reports whether v is known to contain only integers. That is the case for booleans,
+// and for values that are derived from id and category columns.
 func (b *builder) holdsIntegers(v value) bool {
 	return v.layer.mask || !slices.ContainsFunc(v.indices, func(place int32) bool {
 		o, ok := b.originOf(v.layer, int(place))
@@ -165,7 +167,8 @@ func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 		return nil, unsupported("using a column that is not an id or category as an embedding index")
 	}
 	count := max(c.Largest+1, len(c.Categories))
-	if c.IDs && c.Largest == 0 { // the largest id is unknown; cover all ids that fall within the table
+	// The column's largest id is unknown, so include every id that selects a row of the table.
+	if c.IDs && c.Largest == 0 {
 		if o.factor < 1 || math.Abs(o.shift) > maxExact {
 			return nil, unsupported("scaling ids by a factor below 1, or adding a very large offset to " +
 				"them, before an embedding lookup")

@@ -24,7 +24,8 @@ func CompatibilityWarnings(g *onnxfile.Graph) (warnings []string) {
 		}
 	}
 	check("ONNX IR version", g.IRVersion, newestIR)
-	if classic.Supports(g) || g.Producer == "skl2onnx" { // same condition as in importAny
+	// These are the graphs that importAny passes to package classic.
+	if classic.Supports(g) || g.Producer == "skl2onnx" {
 		check("ONNX opset", g.Opsets[""], newestOpset)
 		check("ai.onnx.ml opset", g.Opsets["ai.onnx.ml"], newestMLOpset)
 		warnings = append(warnings, classic.UnknownAttributes(g)...)

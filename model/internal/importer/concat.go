@@ -62,8 +62,8 @@ func (c *call) concatValues(parts []value, axis int) (v value, err error) {
 // nthChunk returns the i-th of n equal parts of a list.
 func nthChunk[T any](list []T, i, n int) []T { return list[len(list)/n*i:][:len(list)/n] }
 
-// concatLayers adds a concat layer that joins the parts, and returns each part as a view of that
-// layer.
+// concatLayers adds a layer that concatenates the given values. It returns the same values, changed
+// to refer to their positions in the new layer's output.
 func (b *builder) concatLayers(parts []value) (joined []value, err error) {
 	if len(parts) == 1 {
 		return parts, nil

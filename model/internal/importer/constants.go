@@ -33,7 +33,8 @@ func clampSliceBound(bound int64, n int) int {
 	return int(min(max(bound, 0), int64(n)))
 }
 
-// shapeIn reads input i as a shape, and returns a value that has this shape but no elements.
+// shapeIn reads the operator's input i, a list of axis lengths. It returns a value in which only
+// the shape and the batch axis are filled in.
 func (c *call) shapeIn(i int) (value, error) {
 	list, err := c.intsInput(i, "")
 	if err != nil {
@@ -135,15 +136,17 @@ func compute[T float32 | int64](op string, x, y T) T {
 		return max(x, y)
 	case op == "Min" || op == "And":
 		return min(x, y)
-	case x == y && (strings.HasSuffix(op, "Equal") || op == "Not"), // Not is evaluated as x == 0
+	// For the Not operator, the caller passes y = 0.
+	case x == y && (strings.HasSuffix(op, "Equal") || op == "Not"),
 		x > y && strings.HasPrefix(op, "Greater"), x < y && strings.HasPrefix(op, "Less"):
 		return 1
 	}
 	return 0
 }
 
-// computeLength is like the compute function, but for integers that may be axis lengths. An operand
-// may be dynamicBatch, the placeholder for the batch size.
+// computeLength applies a binary operator to two integers, which may be axis lengths. An operand
+// may be dynamicBatch, the placeholder for an unknown batch size. In that case only trivial
+// operations, such as multiplying by 1, are supported.
 func computeLength(op string, x, y int64) (int64, error) {
 	switch {
 	case op == "Div" && y == 0:

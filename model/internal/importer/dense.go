@@ -37,7 +37,8 @@ func matMul(c *call) (value, error) {
 	switch {
 	case a.layer == nil && b.layer == nil:
 		return c.productOfZeros()
-	case b.layer == nil && len(b.shape) == 1: // a weight vector, which gives a single output
+	// The weights are a vector. Treat them as a matrix with one column.
+	case b.layer == nil && len(b.shape) == 1:
 		c.args[1].shape = []int{b.shape[0], 1}
 		y, err := matMul(c)
 		return y.squeezeAxes([]int{len(y.shape) - 1}), err
@@ -53,8 +54,8 @@ func matMul(c *call) (value, error) {
 	return c.dense(x, w, make([]float32, w.shape[1]))
 }
 
-// productOfZeros folds the product of an all-zero constant and a weight matrix. Unrolled recurrent
-// layers contain this product for their initial state.
+// productOfZeros evaluates the product of an all-zero constant and a weight matrix at import time.
+// An unrolled recurrent layer contains such a product, because its initial state is zero.
 func (c *call) productOfZeros() (value, error) {
 	w, err := c.constantInput(1, 2)
 	if err != nil {
@@ -124,8 +125,8 @@ func (c *call) dense(x, w value, bias []float32) (value, error) {
 	return c.viewOf(l, slices.Concat(x.shape[:last], []int{units}), x.batchAxis)
 }
 
-// denseByStep is like dense for the time steps of an unrolled recurrent layer. No layer kind can
-// stack the steps, so each step gets its own dense layer.
+// denseByStep imports x·w + bias, where x holds the time steps of an unrolled recurrent layer. No
+// layer kind can stack these steps into one tensor, so each step gets its own dense layer.
 func (c *call) denseByStep(x, w value, bias []float32) (value, error) {
 	steps := make([]value, x.shape[0])
 	for i := range steps {

@@ -14,7 +14,8 @@ type einsumOperand struct {
 	letters string
 }
 
-// matrixProduct implements MatMul for two arbitrary values, either of which may be computed.
+// matrixProduct implements the general case of MatMul, in which neither operand has to be a
+// constant.
 func (f *formula) matrixProduct(a, b value) value {
 	if len(a.shape) == 0 || len(b.shape) == 0 {
 		return f.fail(malformed("an input of the matrix product is a scalar"))
@@ -53,8 +54,9 @@ func repeatsLetter(letters string) bool {
 		func(r rune) bool { return strings.Count(letters, string(r)) > 1 })
 }
 
-// filterLetters filters its first argument. If the wanted argument is true, it keeps the letters
-// that also occur in the second argument. Otherwise it keeps the letters that do not.
+// filterLetters returns a subset of the letters in its first argument. With wanted=true, it keeps
+// the letters that also occur in the second string. With wanted=false, it keeps the letters that do
+// not.
 func filterLetters(letters, others string, wanted bool) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune(others, r) != wanted {
@@ -95,7 +97,7 @@ func (f *formula) contract(a, b einsumOperand, out string) value {
 	})
 }
 
-// axisLengths maps each letter to the length of its axis.
+// axisLengths maps each letter of an einsum equation to the length of the axis that it labels.
 type axisLengths map[rune]int
 
 func (l axisLengths) of(letters string) (shape []int) {
@@ -138,8 +140,8 @@ func indicesOf(letters, in string) (places []int) {
 	return places
 }
 
-// stack returns a layer that holds the values of x, rearranged to have one axis per group. Each
-// group is a string of axis letters, and names the axes that are merged.
+// stack returns a layer that outputs the einsum operand x, transposed and reshaped to one axis per
+// group. Each group is a string of einsum letters that lists the axes of x to merge.
 func (b *builder) stack(x einsumOperand, all axisLengths, groups ...string) (*layer, error) {
 	want := strings.Join(groups, "")
 	have := filterLetters(want, x.letters, false) + x.letters

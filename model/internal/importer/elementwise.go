@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// unaryFloatOp turns build into an operator implementation. The operator's first input must be a
-// float tensor, and any other inputs must be constants.
+// unaryFloatOp wraps a function so that it can import an ONNX operator with a float input. The
+// wrapper checks that the operator's first input is a float tensor, and passes that input to the
+// function as x.
 func unaryFloatOp(build func(f *formula, c *call, x value) value) func(c *call) ([]value, error) {
 	return formulaOp(func(f *formula, c *call) value {
 		x := c.args[0]
@@ -18,14 +19,15 @@ func unaryFloatOp(build func(f *formula, c *call, x value) value) func(c *call) 
 }
 
 // activationOp returns an operator implementation that applies the named choir activation function.
-// For a constant input, it applies compute directly.
+// If the input is a constant, the given Go function computes the result at import time instead.
 func activationOp(name string, compute func(float64) float64) func(c *call) ([]value, error) {
 	return unaryFloatOp(func(f *formula, _ *call, x value) value {
 		if x.layer == nil {
 			return f.try(func() (value, error) { return f.mappedConstant(x, compute) })
 		}
 		// Exp of a log-softmax is a softmax, and Log of a softmax is a log-softmax. Merge the two
-		// operators into one softmax layer, which the finish method can then remove.
+		// operators into one layer, so that builder.finish can recognise and remove it if it is the
+		// network's last layer.
 		other := map[[2]string]string{{"exp", "logsoftmax"}: "softmax", {"log", "softmax"}: "logsoftmax"}
 		if kind := other[[2]string{name, x.layer.Kind}]; kind != "" {
 			turned := *x.layer
@@ -102,7 +104,8 @@ func power(f *formula, c *call, x value) value {
 	return y
 }
 
-// variadicOp adapts an operator that combines any number of inputs from left to right.
+// variadicOp returns the implementation of an operator that accepts any number of inputs, such as
+// Sum or Max. It combines the inputs two at a time, from left to right.
 func variadicOp(combine func(f *formula, a, b value) value) func(c *call) ([]value, error) {
 	return formulaOp(func(f *formula, c *call) value {
 		y := c.args[0]
@@ -143,8 +146,8 @@ func compare(f *formula, c *call) value {
 	return f.mask(f.sub(a, b), 0, 1)
 }
 
-// mask returns the boolean tensor x > 0 ? above : otherwise. The arguments above and otherwise are
-// 0 or 1.
+// mask tests x > 0 elementwise and returns a boolean tensor. The second argument is the result
+// where the test is true, and the third is the result where it is false. Each must be 0 or 1.
 func (f *formula) mask(x value, above, otherwise float32) value {
 	y := f.where(x, scalar(above), scalar(otherwise))
 	if f.err == nil {
@@ -153,10 +156,10 @@ func (f *formula) mask(x value, above, otherwise float32) value {
 	return y
 }
 
-// roundsInputs reports whether v is a function of the inputs that involves no weight matrix and
-// that choir may round differently from the graph. Such rounding can change the result of a
-// comparison, because raw inputs often lie exactly on a threshold. Weighted sums rarely do, so they
-// are not reported.
+// roundsInputs reports whether choir may compute v from the model's inputs with different rounding
+// than the ONNX graph. This can change the result of a comparison, because raw inputs often lie
+// exactly on a threshold. Weighted sums rarely do, so the result is false if v depends on a weight
+// matrix.
 func (f *formula) roundsInputs(v value) (rounds bool) {
 	if v.layer == nil || f.err != nil {
 		return false

@@ -36,8 +36,9 @@ func (c *call) embed(ids value) (value, error) {
 	return c.viewOf(l, slices.Concat(ids.shape, table.shape[1:]), ids.batchAxis)
 }
 
-// chooseRows gives each column of an embedding its own table, which holds the rows that the
-// column's values select. If all columns select the same rows, they share one table.
+// chooseRows rebuilds the table of the embedding layer l so that the input values can be used
+// directly as row indices. Each input column gets its own table, in which row i is the row that the
+// graph selects for the value i. If these tables are all equal, the columns share one.
 func (b *builder) chooseRows(l *layer, origins []origin) error {
 	table, lists, alike := l.tensors[0], make([][]int, len(origins)), true
 	for i, o := range origins {

@@ -16,8 +16,8 @@ type formula struct {
 	err error
 }
 
-// formulaOp turns build, which composes an operator from simple layers (see formula), into an
-// operator implementation.
+// formulaOp returns the implementation of an ONNX operator that is composed of several simple
+// layers. The given function adds these layers through a new formula.
 func formulaOp(build func(f *formula, c *call) value) func(c *call) ([]value, error) {
 	return singleOutput(func(c *call) (value, error) {
 		f := &formula{builder: c.builder}
@@ -26,7 +26,8 @@ func formulaOp(build func(f *formula, c *call) value) func(c *call) ([]value, er
 	})
 }
 
-// try runs a step, unless an earlier one has failed.
+// try calls the given function and records its error in f.err. It does nothing if f.err is already
+// set.
 func (f *formula) try(step func() (value, error)) (v value) {
 	if f.err == nil {
 		v, f.err = step()
@@ -42,7 +43,8 @@ func scalar(x float32) value {
 	return value{present: true, batchAxis: noAxis, float: true, floats: []float32{x}}
 }
 
-// isScalar reports whether v is a constant that broadcasts to other without changing its shape.
+// isScalar reports whether v is a single constant number that can be broadcast to the other value
+// without changing that value's shape.
 func (v value) isScalar(other value) bool {
 	return len(v.floats) == 1 && v.batchAxis == noAxis && len(v.shape) <= len(other.shape)
 }
@@ -66,8 +68,9 @@ func (f *formula) asFloats(v value) value {
 	})
 }
 
-// asView returns v as a view of a layer's output. If v is a constant, asView adds a frozen scale
-// layer that outputs the constant: the layer multiplies by zero and then adds the constant.
+// asView returns v as a value that a layer outputs, so that other layers can read it. If v is a
+// constant, asView adds a frozen scale layer that multiplies its input by zero and then adds the
+// constant.
 func (f *formula) asView(v value) value {
 	if v = f.asFloats(v); v.layer != nil {
 		return v
@@ -85,7 +88,8 @@ func (f *formula) asView(v value) value {
 	})
 }
 
-// materialise returns v as a view of a layer whose output contains exactly the elements of v.
+// materialise ensures that v comes from a layer that outputs exactly the elements of v, each once.
+// It adds layers if necessary.
 func (f *formula) materialise(v value) value {
 	v = f.asView(v)
 	return f.try(func() (value, error) { return f.makeBijective(v) })
@@ -181,8 +185,8 @@ func (f *formula) min(a, b value) value {
 
 func (f *formula) abs(x value) value { return f.setBounds(f.where(x, x, f.neg(x)), 0, math.Inf(1)) }
 
-// setBounds records known bounds on the outputs of v's layer, which must be newly created. Use it
-// for bounds that outputBounds cannot derive by interval arithmetic.
+// setBounds records that the outputs of v's layer always lie in [low, high]. The layer must be
+// newly created. Use it for bounds that outputBounds cannot derive by interval arithmetic.
 func (f *formula) setBounds(v value, low, high float64) value {
 	if f.err == nil {
 		v.layer.knownBounds = &interval{low, high}

@@ -80,7 +80,9 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 		pads = make([]int64, 4)
 		for i, length := range x.shape[1:3] {
 			total := (length-1)/spec.Stride*spec.Stride + spec.Kernel - length
-			if total < -2 || total < -1 && c.Op != "Conv" { // onnxruntime shifts the windows in this case
+			// The computed padding is negative. At these values onnxruntime shifts the windows, so
+			// ONNX runtimes disagree on the result.
+			if total < -2 || total < -1 && c.Op != "Conv" {
 				return spec, unsupported("%s padding with a stride much larger than the kernel (ONNX "+
 					"runtimes disagree on the result)", mode)
 			}
@@ -92,8 +94,8 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 	return spec, err
 }
 
-// uniformAttr returns the common value of a list attribute that must have n equal entries. It
-// returns absent if the attribute is not set.
+// uniformAttr checks that a list attribute has n equal entries, and returns their value. If the
+// attribute is not set, it returns its last argument as the default.
 func uniformAttr(attribute string, list []int64, n, absent int) (int, error) {
 	if list == nil {
 		return absent, nil

@@ -22,17 +22,22 @@ import (
 type Input struct {
 	Shape   []int    // the network's input shape: [features] or [height, width, channels]
 	Columns []Column // nil if the features have no named columns
-	Numbers bool     // true for regression; a final sigmoid is then not removed
+	// Numbers is true for a regression model. The importer then keeps a final sigmoid, which it
+	// would remove from a classifier.
+	Numbers bool
 }
 
 // A Column is a named range of Width features in a row, starting at index At.
 type Column struct {
-	Name       string
-	At, Width  int
-	IDs        bool     // whether it holds ids
-	Boolean    bool     // whether it holds 0 for false and 1 for true
-	Categories []string // set for a categorical column, whose feature is an index into this list
-	// the code that the graph expects for each category; nil if it expects indices
+	Name      string
+	At, Width int
+	IDs       bool // whether the column holds ids
+	Boolean   bool // whether the column holds 0 for false and 1 for true
+	// Categories lists the categories of a categorical column, and is nil for other columns. The
+	// column's value in a row is an index into this list.
+	Categories []string
+	// Numbers holds the number that the graph expects as input for each category. It is nil if the
+	// graph expects the category's index.
 	Numbers []float32
 	Largest int // the largest id; 0 if unknown
 }
@@ -42,14 +47,21 @@ type Result struct {
 	Spec    nn.Spec // the architecture; Import does not set its loss
 	Params  []float32
 	Classes []string // the class labels stored in the graph, if any
-	// the final "sigmoid", "softmax" or "logsoftmax" that was removed, if any
-	Removed       string
-	MissingInputs map[string]float32 // fill value for missing data, by column; see schemas.WithGaps
+	// Removed names the activation that the importer removed from the end of the graph to obtain
+	// logits: "sigmoid", "softmax" or "logsoftmax". It is empty if none was removed.
+	Removed string
+	// MissingInputs maps a column name to the number that replaces missing values in that column;
+	// see schemas.WithGaps.
+	MissingInputs map[string]float32
 
 	Unmatched []modelimport.UnmatchedCategories
 
-	outputBounds *interval // bounds on the outputs; set only for networks
-	// statistics of category codes, by the name of the layer that outputs them
+	// outputBounds is a range that contains all of the model's outputs. It is set only for neural
+	// networks.
+	outputBounds *interval
+	// codes describes the layers that convert category indices to the numbers that the graph
+	// expects. It maps each such layer's name to the mean and standard deviation of these numbers,
+	// for each column.
 	codes map[string][]schemas.Spread
 }
 
@@ -59,23 +71,30 @@ type builder struct {
 	graph    *onnxfile.Graph
 	in       Input
 	input    *layer
-	columnAt map[int32]*Column // the column at each index of a row
-	values   map[string]value  // keyed by tensor name in the graph
-	folded   map[string]bool   // biases that the exporter folded from BatchNorm layers; see convBias
-	batch    int64             // the graph's batch size, or dynamicBatch
-	// constantBudget and indexBudget bound memory and time. They are the remaining number of
-	// constant elements and view indices that may be computed.
+	columnAt map[int32]*Column // maps an index in the input row to the column that it belongs to
+	values   map[string]value  // the constants and node outputs so far, keyed by tensor name
+	// folded holds the names of the convolution biases seen so far that the exporter derived from
+	// BatchNorm layers. convBias uses it to detect an exporter bug that gives two convolutions the
+	// same bias.
+	folded map[string]bool
+	batch  int64 // the graph's batch size, or dynamicBatch
+	// constantBudget and indexBudget limit the memory and time that an import may use.
+	// constantBudget is the number of constant elements that may still be computed. indexBudget is
+	// the number of element indices (value.indices) that may still be computed.
 	constantBudget, indexBudget int
 }
 
 // Limits on memory and time. MobileNet v2 at 224 × 224 pixels uses a tenth of maxIndices.
 const (
-	maxIndices           = 1 << 27
-	baseConstantBudget   = 1 << 20 // each constant element in the file adds constantBudgetFactor
+	maxIndices = 1 << 27
+	// An import may compute baseConstantBudget constant elements, plus constantBudgetFactor more
+	// for each constant element in the file.
+	baseConstantBudget   = 1 << 20
 	constantBudgetFactor = 8
 )
 
-// Import converts g to a model that reads rows described by in. It does not modify g.
+// Import converts the ONNX graph g to a choir model. The Input describes the rows that the model
+// will read. Import does not modify g.
 func Import(g *onnxfile.Graph, in Input) (Result, error) {
 	if classic.Supports(g) {
 		return importClassic(g, in)

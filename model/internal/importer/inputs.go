@@ -32,7 +32,9 @@ func (b *builder) bindInputs() error {
 	}
 	named := strangers == nil
 	if named && len(inputs) == 1 && b.widthAt(0, inputs[0]) == width {
-		named = false // the input reads all columns, and its name matches a column by coincidence
+		// The only input is as wide as the whole row, so its name matches a column only by
+		// coincidence. Bind it by position instead.
+		named = false
 	}
 	next := 0
 	for _, in := range inputs {
@@ -109,8 +111,8 @@ func (b *builder) bind(in onnxfile.Value, c Column) error {
 	return err
 }
 
-// batchAxis records the batch size of an input and returns its batch axis, or noAxis if the batch
-// size is fixed at 1.
+// batchAxis records the batch size that a graph input declares, and returns the index of the
+// input's batch axis. It returns noAxis if the batch size is fixed at 1.
 func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 	batch := int64(in.Shape[0])
 	if batch == onnxfile.DynamicDim {

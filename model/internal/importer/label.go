@@ -25,7 +25,8 @@ var absentLogit = outputMapping{-1, -1, 0, -100}
 
 func copyOf(i int) outputMapping { return outputMapping{i, -1, 1, 0} }
 
-// apply computes the new output from a row of old outputs, without adding the shift.
+// apply computes (old[plus] - old[minus])·scale for one row of the graph's outputs. It does not add
+// o.shift.
 func (o outputMapping) apply(old []float32) (x float32) {
 	if o.plus >= 0 {
 		x = old[o.plus]
@@ -72,7 +73,8 @@ func lossFor(outputs int) string {
 
 // outputs returns the number of outputs for an example.
 func (r Result) outputs() (int, error) {
-	r.Spec.Loss = "squared" // this loss accepts any output shape
+	// Compile needs a loss. Use "squared" as a placeholder, because it accepts any output shape.
+	r.Spec.Loss = "squared"
 	c, err := families.Compile(r.Spec)
 	if err != nil {
 		return 0, err
@@ -91,10 +93,10 @@ func firstOutputs(n int) (to []outputMapping) {
 	return to
 }
 
-// forBoolean returns the mapping that outputs the logit of a boolean label being true. Of two
-// classes, the second normally means true. The first means true if the positive argument names it.
-// It also means true if its own name parses as true and the positive argument does not name the
-// second.
+// forBoolean returns the mapping from the graph's n outputs to the logit of a boolean label being
+// true. If the graph has two classes, the second normally means true. The caller can override this
+// by naming the positive class. If the caller names neither class, a first class with a name such
+// as "true" or "yes" is taken as the positive one.
 func forBoolean(n int, classes []string, positive string) ([]outputMapping, error) {
 	if n > 2 {
 		return nil, fmt.Errorf("the label is a boolean, but the graph has %d outputs; export the graph "+
@@ -136,7 +138,8 @@ func forNumber(n int, classes []string, t *schemas.Statistics) ([]outputMapping,
 // its outputs are assumed to be in the schema's order.
 func forClasses(n int, classes []string, label *schemas.Column) ([]outputMapping, error) {
 	from, names := firstOutputs(n), classNames(label)
-	// the single output is the logit of the second class
+	// A binary classifier with one output gives the logit of the second class. Use 0 as the logit
+	// of the first class.
 	if n == 1 && (len(classes) == 2 || len(names) == 2) {
 		from = []outputMapping{{-1, -1, 0, 0}, copyOf(0)}
 	}
@@ -178,9 +181,9 @@ func classNames(label *schemas.Column) []string {
 	return names
 }
 
-// byName reorders the graph's outputs to match the schema. The classes argument holds the graph's
-// class names, and the names argument holds the schema's. byName also returns the graph's classes
-// that the schema does not have.
+// byName reorders the graph's outputs so that they follow the schema's class order. It is given the
+// graph's class names (classes) and the schema's class names (names). It also returns the graph's
+// classes that are missing from the schema.
 func byName(from []outputMapping, classes, names []string) (to []outputMapping, unknown []string) {
 	places := map[string]int{}
 	for i, name := range names {
@@ -216,8 +219,8 @@ func quoteFirst(words []string) string {
 	return text
 }
 
-// remapOutputs returns the model with its n outputs replaced by one new output for each of the
-// given mappings.
+// remapOutputs returns the model with its n outputs replaced. Each given mapping defines one new
+// output as a linear function of the old outputs.
 func (r Result) remapOutputs(n int, to []outputMapping) (Result, error) {
 	r.Spec.Layers = slices.Clone(r.Spec.Layers)
 	last := r.Spec.Layers[len(r.Spec.Layers)-1]
@@ -257,7 +260,8 @@ func (r Result) withIdentity(n int) Result {
 	return r
 }
 
-// mapDense folds the new outputs into the last layer, which is dense with n outputs.
+// mapDense applies the output mappings by rewriting the weights and bias of the last layer, which
+// must be a dense layer with n outputs.
 func (r Result) mapDense(n int, to []outputMapping) (Result, error) {
 	r.Spec.Loss = "squared"
 	c, err := families.Compile(r.Spec)
@@ -270,7 +274,8 @@ func (r Result) mapDense(n int, to []outputMapping) (Result, error) {
 			"the label", len(to))
 	}
 	params := slices.Clone(r.Params[:weight.Offset])
-	for old := range slices.Chunk(r.Params[weight.Offset:], n) { // the last row is the bias
+	// The bias follows the weights, so the loop treats it as one more row.
+	for old := range slices.Chunk(r.Params[weight.Offset:], n) {
 		for _, o := range to {
 			params = append(params, o.apply(old))
 		}

@@ -14,11 +14,17 @@ type layer struct {
 	shape   []int       // output shape, channels last
 	tensors [][]float32 // the layer's parameters, in the order of the flat parameters
 
-	indices     []int32   // for a gather layer, the indices that it selects
-	asGather    *layer    // for a concat of select layers, one gather layer with the same output
-	codes       []*Column // the columns whose category codes the layer outputs
-	knownBounds *interval // bounds on the outputs, if a formula has set them
-	mask        bool      // whether the outputs are booleans
+	indices []int32 // for a gather layer, the indices that it selects
+	// asGather is set on a concat layer that only reorders the values of another layer. It is a
+	// single gather layer with the same output, which may replace the concat layer later.
+	asGather *layer
+	// codes is set on a layer that converts category indices to the numbers that the graph expects.
+	// It lists the converted columns.
+	codes []*Column
+	// knownBounds is a range that contains all of the layer's outputs. It is nil unless
+	// formula.setBounds has set it.
+	knownBounds *interval
+	mask        bool // whether the outputs are booleans
 }
 
 func newLayer(spec nn.LayerSpec, shape []int, from ...*layer) *layer {
@@ -47,7 +53,8 @@ func (l *layer) gathered(places []int32, shape []int) *layer {
 	return g
 }
 
-// arranged is like gathered, but avoids the gather layer if the elements are already in order.
+// arranged returns a layer that outputs the elements of l at the given indices, in the given shape.
+// It avoids adding a gather layer where the elements are already in order.
 func (l *layer) arranged(places []int32, shape []int) *layer {
 	inOrder := len(places) == size(l.shape)
 	for i, place := range places {
@@ -62,9 +69,10 @@ func (l *layer) arranged(places []int32, shape []int) *layer {
 	return l.gathered(places, shape)
 }
 
-// arrangePortably is like arranged, but avoids gather layers where it can, because they need a
-// newer protocol version than model import itself. It uses layers that flatten, or that select or
-// reorder channels. It returns an error if a transpose would be needed.
+// arrangePortably returns a layer that outputs the elements of l at the given indices, in the given
+// shape. Where possible, it uses only layers that flatten, select channels or reorder channels,
+// because a gather layer would make the model require a newer protocol version. It returns an error
+// if a transpose would be needed.
 func (b *builder) arrangePortably(l *layer, places []int32, shape []int) (*layer, error) {
 	if err := chargeBudget(&b.indexBudget, len(places)); err != nil {
 		return nil, err
@@ -126,7 +134,8 @@ func (l *layer) selectChannels(channels []int32) (*layer, error) {
 	return all, nil
 }
 
-// selectAscending is like selectChannels for channels in ascending order.
+// selectAscending returns a layer that outputs the given channels of l. The channels must be in
+// ascending order.
 func (l *layer) selectAscending(channels []int32) *layer {
 	if len(channels) == l.channels() {
 		return l
@@ -144,8 +153,9 @@ func (l *layer) selectAscending(channels []int32) *layer {
 	return newLayer(spec, l.withChannels(len(channels)), l)
 }
 
-// shuffleGroups returns the number of groups of a channel shuffle that puts l's channels in the
-// given order, or 0 if the order is not a shuffle.
+// shuffleGroups tests whether the given channel order is a channel shuffle, as in ShuffleNet, which
+// divides the channels into equal groups and interleaves them. It returns the number of groups, or
+// 0 if the order is not a shuffle.
 func (l *layer) shuffleGroups(channels []int32) int {
 	n := len(channels)
 	if n != l.channels() || n < 4 || channels[1] < 2 || n%int(channels[1]) != 0 {
@@ -161,7 +171,7 @@ func (l *layer) shuffleGroups(channels []int32) int {
 	return groups
 }
 
-// isBijective reports whether the view v contains each element of its layer's output exactly once.
+// isBijective reports whether v refers to every element of its layer's output exactly once.
 func (v value) isBijective() bool {
 	if len(v.indices) != size(v.layer.shape) {
 		return false
@@ -176,8 +186,9 @@ func (v value) isBijective() bool {
 	return true
 }
 
-// makeBijective returns v as a view that contains each element of its layer's output exactly once,
-// adding a layer if necessary. A layer applied to that output then computes only the elements of v.
+// makeBijective ensures that v refers to every element of its layer's output exactly once. If
+// necessary, it adds a layer that outputs just the elements of v. An elementwise layer that is
+// added afterwards then computes exactly these elements.
 func (b *builder) makeBijective(v value) (value, error) {
 	if err := chargeBudget(&b.indexBudget, len(v.indices)); err != nil || v.isBijective() {
 		return v, err
@@ -198,8 +209,9 @@ func (b *builder) makeBijective(v value) (value, error) {
 	return laid, err
 }
 
-// channelsAt returns v as a view of a layer that has the given axis of v as its channel axis, with
-// the channels in order. The other axes of v become the layer's positions (pixels or time steps).
+// channelsAt adds layers as needed so that the given axis of v becomes the channel axis (the last
+// axis) of v's layer, with the channels in order. The other axes of v become the layer's pixels or
+// time steps. The returned value has the same shape and elements as v.
 func (b *builder) channelsAt(v value, axis int) (value, error) {
 	last := len(v.shape) - 1
 	turned, err := b.moveAxis(v, axis, last)
@@ -222,7 +234,8 @@ func (b *builder) channelsAt(v value, axis int) (value, error) {
 	return b.moveAxis(laid, last, axis)
 }
 
-// asChannels is like channelsAt, but transposes with a gather layer if necessary.
+// asChannels makes the given axis of v the channel axis (the last axis) of v's layer. Unlike
+// channelsAt, it also succeeds if this needs a transpose, for which it adds a gather layer.
 func (b *builder) asChannels(v value, axis int) (value, error) {
 	if laid, err := b.channelsAt(v, axis); err == nil {
 		return laid, nil
@@ -238,8 +251,8 @@ func (b *builder) asChannels(v value, axis int) (value, error) {
 	return b.moveAxis(v, last, axis)
 }
 
-// viewOn adds a shape-preserving layer after v's layer, and returns v as a view of the new layer. v
-// must be bijective.
+// viewOn appends a layer that keeps the shape of v's layer, and returns the result of applying the
+// new layer to v. v must refer to every element of its layer's output exactly once.
 func (v value) viewOn(spec nn.LayerSpec, tensors ...[]float32) value {
 	v.layer = newLayer(spec, v.layer.shape, v.layer)
 	v.layer.tensors = tensors

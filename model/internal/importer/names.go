@@ -14,7 +14,9 @@ func nodeName(n *onnxfile.Node) string { return cmp.Or(n.Name, n.Outputs[0]) }
 
 var (
 	parameterName = regexp.MustCompile(`^(.+)\.(?:weight|bias)\w*$`)
-	// The dynamo exporter lists the modules that enclose a node, followed by the node itself.
+	// PyTorch's dynamo exporter gives each node a list of the modules that enclose it, ending with
+	// the node itself. innermostScope matches the second-to-last entry, which is the innermost
+	// module.
 	innermostScope   = regexp.MustCompile(`'([^']+)', '[^']*'\]$`)
 	invalidNameChars = regexp.MustCompile(`[^a-z0-9._-]+`)
 )
@@ -48,7 +50,8 @@ func modulePath(node string) string {
 
 // assignNames gives every layer a unique name that is valid in package nn.
 func assignNames(layers []*layer) {
-	const longest = 34 // leaves space for a numeric suffix
+	// Names are truncated to this length, which leaves space for a suffix such as "-2".
+	const longest = 34
 	taken, next := map[string]bool{"input": true}, map[string]int{}
 	for i, l := range layers {
 		base := strings.TrimLeft(invalidNameChars.ReplaceAllString(strings.ToLower(l.Name), "_"), "._-")

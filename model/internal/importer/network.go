@@ -11,8 +11,8 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// network fuses and names the layers, and returns them as a validated model. The last argument is
-// the output layer.
+// network takes the output layer and returns the finished model. It merges adjacent layers where
+// possible, names the layers and validates the result.
 func (b *builder) network(last *layer) (Result, error) {
 	freezeFormulas(last)
 	layers := b.fuse(last)
@@ -47,9 +47,12 @@ func (b *builder) network(last *layer) (Result, error) {
 	return r, nil
 }
 
-// freezeFormulas freezes the constants that lead into a logarithm, a square root or a reciprocal.
-// It also replaces each concat of select layers with a single gather layer, but only if the network
-// already requires a protocol version that supports gather layers.
+// freezeFormulas freezes the constants that feed a logarithm, a square root or a reciprocal, so
+// that training cannot change them.
+//
+// It also simplifies the network if the network already requires a protocol version with gather
+// layers. In that case, each group of layers that only reorders values is replaced with a single
+// gather layer.
 func freezeFormulas(last *layer) {
 	layers, _ := topologicalOrder(last)
 	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
@@ -77,7 +80,8 @@ func (l *layer) freezeConstants(seen map[*layer]bool) {
 		return
 	}
 	seen[l] = true
-	// a scale after a dense or conv layer is a bias
+	// A scale layer that directly follows a dense or conv layer holds that layer's bias, so it
+	// stays trainable.
 	if l.Kind == "scale" && l.from[0].Kind != "dense" && l.from[0].Kind != "conv" {
 		l.Frozen = true
 	}
@@ -103,7 +107,8 @@ func ensureTrainable(layers []*layer) {
 // checkLayers compiles the architecture, and checks that each layer has the output shape and
 // parameter count that the importer expects.
 func checkLayers(spec nn.Spec, layers []*layer) error {
-	spec.Loss = "squared" // this loss accepts any output shape
+	// Compile needs a loss. Use "squared" as a placeholder, because it accepts any output shape.
+	spec.Loss = "squared"
 	network, err := spec.Compile()
 	if err != nil {
 		return fmt.Errorf("the graph cannot be expressed with choir's layers: %w; %s",
@@ -162,9 +167,9 @@ func (b *builder) fuse(last *layer) []*layer {
 	return layers
 }
 
-// fuseNext folds the next layer, an activation or scale layer, into l and reports whether it
-// succeeded. Folding a scale layer subtracts the number of l's weights from the remaining budget,
-// *room.
+// fuseNext tries to merge the following layer into l, and reports whether it succeeded. Only
+// activation and scale layers can be merged. Merging a scale layer rewrites all of l's weights, so
+// their number is subtracted from *room, the import's remaining work budget.
 func (l *layer) fuseNext(next *layer, room *int) bool {
 	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
 		return false

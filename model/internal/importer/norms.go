@@ -60,7 +60,8 @@ func layerNorm(c *call) (value, error) {
 		return value{}, err
 	}
 	if epsilon := c.Float("epsilon", layerEpsilon); !almostEqual(epsilon, layerEpsilon) {
-		// Multiplying the input by k is equivalent to dividing epsilon by k².
+		// choir's layer norm has a fixed epsilon, but the graph uses a different one. Scale the
+		// input to compensate: multiplying it by k is equivalent to dividing epsilon by k².
 		factor := float32(math.Sqrt(layerEpsilon / float64(epsilon)))
 		x = x.viewOn(nn.LayerSpec{Kind: "scale", Frozen: true},
 			slices.Repeat([]float32{factor}, len(gain)), make([]float32, len(gain)))
@@ -68,15 +69,17 @@ func layerNorm(c *call) (value, error) {
 	return x.viewOn(nn.LayerSpec{Name: c.module(), Kind: "layernorm"}, gain, bias), nil
 }
 
-// scaled returns x·factor + shift, where the constants have a shape that broadcasts to the shape of
-// x. The new layer is frozen if it normalises the network's inputs or scales a mask.
+// scaled adds a scale layer that computes x·factor + shift. The factor and the shift are constants
+// whose shape broadcasts to the shape of x. The layer is frozen if x is the network's input
+// (possibly rearranged or scaled) or holds booleans.
 func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, error) {
 	x, err := c.makeBijective(x)
 	if err != nil {
 		return value{}, err
 	}
-	// Find the constant that applies to each element of x by broadcasting the constants' indices.
-	// Using a view for the indices makes them count against indexBudget.
+	// Each element of x needs the index of the constant that applies to it. Broadcast the list of
+	// these indices to the shape of x. Building the list with viewOf makes it count towards the
+	// import's memory limit.
 	index, err := c.viewOf(x.layer, shape, noAxis)
 	if err == nil {
 		index, err = c.broadcast(index, x.shape)
@@ -115,8 +118,8 @@ func perChannel(x value, numbers []int32) []int32 {
 	return own
 }
 
-// isInput reports whether l's output is the network's input, transformed only by layers that
-// rearrange or scale it. steps limits the number of layers examined.
+// isInput reports whether l outputs the network's input, transformed only by layers that rearrange
+// or scale it. The argument limits the number of layers that are examined.
 func (l *layer) isInput(steps int) bool {
 	if l.Kind == "" || l.codes != nil {
 		return true

@@ -12,12 +12,13 @@ import (
 // An operator describes a supported ONNX operator: its inputs, its attributes and the function that
 // imports it.
 type operator struct {
-	minInputs, maxInputs int // a maxInputs of 0 means exactly minInputs
+	minInputs, maxInputs int // If maxInputs is 0, the operator takes exactly minInputs inputs.
 	attributes           attributes
 	apply                func(c *call) ([]value, error)
 }
 
-const variadic = -1 // any number of inputs
+// variadic is the maxInputs of an operator that accepts any number of inputs.
+const variadic = -1
 
 // attributes lists the attributes that an operator may have, by name.
 type attributes map[string]attribute
@@ -40,22 +41,23 @@ var (
 
 func oneOf(kind onnxfile.Kind, values ...string) attribute { return attribute{kind, values} }
 
-// with returns the union of a and more.
+// with returns a new map that holds the attributes of both maps.
 func (a attributes) with(more attributes) attributes {
 	all := maps.Clone(a)
 	maps.Copy(all, more)
 	return all
 }
 
-// A call is a graph node together with the values of its inputs. For an omitted optional input,
-// present is false.
+// A call is a node of the ONNX graph together with the values of its inputs (args). If an optional
+// input is omitted, its entry in args is the zero value.
 type call struct {
 	*builder
 	*onnxfile.Node
 	args []value
 }
 
-// singleOutput adapts an operator with one output.
+// singleOutput wraps a function that returns one value, so that it fits operator.apply, which
+// returns a slice of outputs.
 func singleOutput(apply func(c *call) (value, error)) func(c *call) ([]value, error) {
 	return func(c *call) ([]value, error) {
 		v, err := apply(c)

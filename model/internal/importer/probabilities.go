@@ -18,13 +18,14 @@ var (
 		"last step that clips the probability to the range 0 to 1")
 )
 
-// withLogits converts outputs that are probabilities to logits. Otherwise a second sigmoid would be
-// applied, and 0.013 would be served as 0.503.
+// withLogits converts a model that outputs probabilities to one that outputs logits. choir applies
+// a sigmoid or softmax to a classifier's outputs, so without the conversion a probability of 0.013
+// would be served as 0.503.
 //
-// The outputs count as probabilities if their bounds (outputBounds) lie between 0 and 1. Running
-// the network on synthetic rows then shows whether several outputs add up to 1. A network with an
-// exponential or a division can output probabilities even though its bounds are wider, so such a
-// network is also tested on the synthetic rows.
+// The outputs are treated as probabilities if their computed bounds (outputBounds) lie between 0
+// and 1. Running the network on synthetic rows then shows whether several outputs add up to 1. A
+// network with an exponential or a division can output probabilities even though its bounds are
+// wider, so such a network is also tested on the synthetic rows.
 func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 	if r.Removed != "" || r.outputBounds == nil {
 		return r, nil

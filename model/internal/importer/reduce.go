@@ -36,8 +36,9 @@ func reduction(reduce func(f *formula, x value, axes []int) value) operator {
 	})}
 }
 
-// reductionMatrix rearranges x as a matrix with one row per element of the result. It also returns
-// the shape of the result.
+// reductionMatrix prepares x for a reduction, such as a sum, over the given axes. It returns a
+// matrix in which each row holds the values that are reduced to one element. It also returns the
+// shape of the reduction's result.
 func (f *formula) reductionMatrix(x value, axes []int) (matrix value, shape []int) {
 	x = f.asView(x)
 	return f.try(func() (value, error) {

@@ -52,7 +52,9 @@ func ForSchema(
 		}
 	}
 	in.Numbers = s.LabelColumn().Kind == schemas.Numeric
-	own := g.Producer == "choir" // choir's own image graphs already expect pixels scaled to [0, 1]
+	// An image model that choir exported already expects pixels scaled to [0, 1], so it needs no
+	// rescaling.
+	own := g.Producer == "choir"
 	if own && s.Image != nil {
 		g = dequantisedGraph(g)
 	}
@@ -145,7 +147,8 @@ func pixelRange(s *schemas.Schema) (low, span float32, err error) {
 				first.Name, c.Name)
 		}
 	}
-	if first == nil { // the image is stored in a single column
+	// The schema has no numeric pixel columns, so a single column holds the whole image.
+	if first == nil {
 		return 0, 255, nil
 	}
 	return float32(first.Min), float32(first.Max - first.Min), nil
@@ -192,7 +195,8 @@ func WithoutSchema(g *onnxfile.Graph) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	in.Numbers = len(g.Nodes) > 0 && g.Nodes[len(g.Nodes)-1].Op == "Exp" // as in Poisson regression
+	// A graph that ends in Exp is assumed to be a regression model, such as Poisson regression.
+	in.Numbers = len(g.Nodes) > 0 && g.Nodes[len(g.Nodes)-1].Op == "Exp"
 	r, err := Import(g, in)
 	if err != nil {
 		return r, err

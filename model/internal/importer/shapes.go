@@ -28,8 +28,8 @@ func reshape(c *call) (value, error) {
 	return c.shuffled(v)
 }
 
-// reshaped reshapes v to the shape in list, where one length may be -1. The reshape must not mix
-// different rows of the batch.
+// reshaped returns v with the given axis lengths. One length may be -1, and is then inferred from
+// the others. It returns an error if the new shape would mix different examples of a batch.
 func (c *call) reshaped(v value, list []int64) (value, error) {
 	shape, rows := make([]int, len(list)), c.batchAxisIn(v, list)
 	rest, open := int64(size(v.shape)), noAxis
@@ -58,8 +58,8 @@ func (c *call) reshaped(v value, list []int64) (value, error) {
 	return v, nil
 }
 
-// batchAxisIn returns the index of the batch axis after v has been reshaped. The list argument is
-// the target shape.
+// batchAxisIn returns the index that the batch axis will have after v is reshaped to the given axis
+// lengths.
 func (c *call) batchAxisIn(v value, list []int64) int {
 	if v.batchAxis == noAxis {
 		return noAxis

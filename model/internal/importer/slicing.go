@@ -156,7 +156,8 @@ func split(c *call) (parts []value, err error) {
 		return nil, err
 	}
 	n, count := int64(v.shape[axis]), int64(len(c.Outputs))
-	if lengths == nil { // equal parts, of which the last may be shorter
+	// No lengths are given, so split into equal parts. The last part may be shorter.
+	if lengths == nil {
 		each := (n + count - 1) / count
 		lengths = append(slices.Repeat([]int64{each}, int(count-1)), n-each*(count-1))
 	}

@@ -28,7 +28,8 @@ const unsupportedHint = "change the model, or distil a student from its predicti
 // them.
 type unsupportedReport struct {
 	operators map[string]int // number of nodes with each unsupported operator or attribute
-	// unsupported uses of supported operators; each names the first affected node
+	// uses describes the cases in which a supported operator is used in an unsupported way. Each
+	// entry names the first node with that problem.
 	uses  []string
 	seen  map[string]bool
 	loops bool // whether the graph has a Loop, which is how PyTorch exports an EmbeddingBag
@@ -81,7 +82,8 @@ func (r *unsupportedReport) add(n *onnxfile.Node, what unsupportedError) {
 }
 
 func (r *unsupportedReport) err() error {
-	const limit = 250 // more than the number of ONNX operators
+	// The error lists at most this many entries, which is more than the number of ONNX operators.
+	const limit = 250
 	var list, parts []string
 	for _, what := range slices.Sorted(maps.Keys(r.operators))[:min(len(r.operators), limit)] {
 		list = append(list, fmt.Sprintf("%s (%d)", what, r.operators[what]))
@@ -110,8 +112,11 @@ func countAttentions(g *onnxfile.Graph, nodes []*onnxfile.Node) (count int) {
 	const (
 		constant = iota
 		computed
-		scores  // derived from a product of two computed values
-		weights // derived from a softmax of scores
+		// The tensor may hold attention scores: it derives from a product of two non-constant
+		// tensors.
+		scores
+		// The tensor may hold attention weights: it derives from a softmax of attention scores.
+		weights
 	)
 	stages := map[string]int{}
 	for _, in := range g.Inputs {

@@ -10,18 +10,23 @@ import (
 // move elements need no layer. Values share their slices and never modify them.
 type value struct {
 	present bool  // false for an omitted optional input
-	shape   []int // the batch axis has length 1
+	shape   []int // shape for one example, so the batch axis has length 1
 	// index of the batch axis, or noAxis; always noAxis if the batch size is fixed at 1
 	batchAxis int
 	float     bool // false if the elements are integers or booleans
 
-	floats []float32 // a constant's elements are in either this field or ints
+	// A constant stores its elements in floats, or in ints if they are integers or booleans.
+	floats []float32
 	ints   []int64
 
-	layer   *layer // for a view, the layer into whose output the indices point
+	// For a value that is not a constant, layer is the layer that computes it, and indices holds
+	// the position of each element in that layer's output.
+	layer   *layer
 	indices []int32
 
-	sequence []value // set for a sequence of tensors, which uses no other data fields
+	// sequence holds the tensors of an ONNX sequence. If it is set, the other data fields are
+	// unused.
+	sequence []value
 }
 
 const (
@@ -31,8 +36,8 @@ const (
 	dynamicBatch int64 = -1<<62 + 1
 )
 
-// size returns the number of elements in a shape. The shape must have passed chargeBudget, which
-// rules out overflow.
+// size returns the number of elements in a shape. It does not check for overflow, so the shape must
+// already have been checked by chargeBudget.
 func size(shape []int) int {
 	n := 1
 	for _, length := range shape {
@@ -41,8 +46,9 @@ func size(shape []int) int {
 	return n
 }
 
-// chargeBudget subtracts the number of elements in shape from the remaining budget, *room. It
-// returns an error if the budget is exceeded. Call it before allocating the elements.
+// chargeBudget enforces the import's memory limit. *room is the number of elements that may still
+// be allocated. chargeBudget subtracts the number of elements in the shape from it, or returns an
+// error if too few remain. Call it before allocating the elements.
 func chargeBudget(room *int, shape ...int) error {
 	n := int64(1)
 	for _, length := range shape {
@@ -58,8 +64,8 @@ func chargeBudget(room *int, shape ...int) error {
 	return nil
 }
 
-// chargeBudgetLike calls chargeBudget for a new value of the given shape. It uses constantBudget if
-// v is a constant, and indexBudget if v is a view.
+// chargeBudgetLike counts a new value of the given shape towards the import's memory limits. It
+// uses constantBudget if v is a constant, and indexBudget if v comes from a layer.
 func (b *builder) chargeBudgetLike(v value, shape []int) error {
 	if v.layer == nil {
 		return chargeBudget(&b.constantBudget, shape...)
@@ -74,8 +80,8 @@ func integers(shape []int, list ...int64) value {
 	return value{present: true, shape: shape, batchAxis: noAxis, ints: list}
 }
 
-// viewOf returns a view of l's output, in memory order, with the given shape. The rows argument is
-// the index of the batch axis.
+// viewOf returns a value with the given shape that refers to the elements of l's output in memory
+// order. The last argument is the index of the batch axis.
 func (b *builder) viewOf(l *layer, shape []int, rows int) (value, error) {
 	v := value{present: true, shape: shape, batchAxis: rows, float: true, layer: l}
 	if err := b.chargeBudgetLike(v, shape); err != nil {
@@ -88,11 +94,12 @@ func (b *builder) viewOf(l *layer, shape []int, rows int) (value, error) {
 	return v, nil
 }
 
-// A stridedWalk describes a traversal of the elements of a value. For each axis of the result, it
-// lists the source offset of each index along that axis.
+// A stridedWalk selects and orders elements of a tensor, as a slice or a transpose does. It has one
+// list of offsets for each axis of the result. For example, element (i, j) of the result is the
+// source element at offset w[0][i] + w[1][j].
 type stridedWalk [][]int
 
-// walkOf returns the identity walk for a shape, which visits the elements in row-major order.
+// walkOf returns a stridedWalk that visits every element of the shape in row-major order.
 func walkOf(shape []int) stridedWalk {
 	w, stride := make(stridedWalk, len(shape)), 1
 	for axis, length := range slices.Backward(shape) {
@@ -105,8 +112,8 @@ func walkOf(shape []int) stridedWalk {
 	return w
 }
 
-// walkThrough returns the identity walk for v. It charges the budget for the offset lists, which
-// can be long.
+// walkThrough returns a stridedWalk that visits every element of v in row-major order. Its lists of
+// offsets can be long, so they count towards the import's memory limit.
 func (b *builder) walkThrough(v value) (stridedWalk, error) {
 	steps := 0
 	for _, length := range v.shape {
@@ -195,7 +202,8 @@ func axisOf(axis int64, rank int) (int, error) {
 	return (int(axis) + rank) % rank, nil
 }
 
-// axesOf is like axisOf for a list of axes, which must be distinct.
+// axesOf validates a list of distinct axes of a tensor with the given rank, and returns them as
+// non-negative indices.
 func axesOf(list []int64, rank int) (axes []int, err error) {
 	for _, a := range list {
 		axis, err := axisOf(a, rank)

@@ -17,7 +17,8 @@ type logitAdjusted struct {
 	shift []float32 // value added to each class's logit
 }
 
-// absentClassShift is the shift of a class without examples. Its probability rounds to 0.
+// absentClassShift is added to the logit of a class that has no examples. It makes the class's
+// probability round to 0.
 const absentClassShift = -1e9
 
 // Count adds the targets y to the per-class counts and returns the result. If counts is nil, it

@@ -36,7 +36,8 @@ func (l hinge) Gradient(n int, out, y, dout []float32) float64 {
 			side = 1
 		}
 		dout[i] = 0
-		if short := 1 - side*z; !(short <= 0) { // written this way to include NaN
+		// The negated comparison is also true for NaN, so a NaN output makes the loss NaN.
+		if short := 1 - side*z; !(short <= 0) {
 			cost, slope := short, float32(1)
 			if l.squared {
 				cost, slope = short*short, 2*short

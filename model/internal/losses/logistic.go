@@ -19,7 +19,8 @@ func (l logistic) ValidTargets() string   { return "a value from 0 to 1" }
 func (l logistic) Gradient(n int, out, y, dout []float32) float64 {
 	sum, scale := 0.0, 1/float32(len(out))
 	for i, z := range out {
-		// log(1+e^z) - y·z, without overflow: e = e^-|z| is at most 1.
+		// The loss is log(1+exp(z)) - y·z. To avoid overflow, compute it from exp(-|z|), which is
+		// at most 1.
 		e := math.Exp(-math.Abs(float64(z)))
 		sum += max(float64(z), 0) + math.Log1p(e) - float64(y[i])*float64(z)
 		p := 1 / (1 + e)

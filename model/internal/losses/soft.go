@@ -24,7 +24,8 @@ func (l softLabels) Gradient(n int, out, y, dout []float32) float64 {
 	sum, scale := 0.0, 1/float32(rows)
 	for at := 0; at < rows*k; at += k {
 		z, p, d := out[at:at+k], y[at:at+k], dout[at:at+k]
-		// the loop sums −p·log softmax(z); its gradient assumes Σp = 1
+		// The loss is −Σ p·log softmax(z). Its gradient, softmax(z) − p, assumes that the target
+		// probabilities p add up to 1.
 		logSum := float64(kernel.Softmax(d, z))
 		for i := range d {
 			sum += float64(p[i]) * (logSum - float64(z[i]))

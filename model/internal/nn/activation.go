@@ -21,7 +21,8 @@ var activations = map[string]kernel.Activation{
 // computed from its input.
 type elementwiseFunc struct {
 	apply func(dst, x []float32) // dst must not alias x
-	// multiplies grad by the derivative at x; work is scratch space of the same length
+	// grad multiplies its first argument in place by the derivative at x. The work slice is scratch
+	// space of the same length.
 	grad func(grad, x, work []float32)
 	onnx func(g *onnx.Graph, x string) string
 }

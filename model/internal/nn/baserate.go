@@ -41,7 +41,8 @@ func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 		}
 	}
 	for i, b := range losses.BestConstant(n.spec.Loss, len(bias), t.LabelShares(), t.Rows()) {
-		// Round, because the last bit of a logarithm depends on the processor.
+		// The last bit of a logarithm depends on the processor. Round the bias so that all machines
+		// compute the same initial model.
 		bias[i] = float32(math.Round(b*1024) / 1024)
 	}
 }

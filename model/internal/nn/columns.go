@@ -9,11 +9,13 @@ import (
 )
 
 func (n *Network) CheckColumns(s *schemas.Schema) error {
-	if err := n.CheckTables(s); err != nil || s.Image != nil { // images contain no ids
+	// An image contains no ids, so the check below for misused id columns does not apply.
+	if err := n.CheckTables(s); err != nil || s.Image != nil {
 		return err
 	}
 	if schemas.IsRaw(s) && protocol.FormulaLayers.In(Protocol(n.spec.Layers)) {
-		// Imported models may read ids as numbers, to compute a mask by comparing them.
+		// An imported model may read ids as numbers, because it can compare them to compute a mask.
+		// Skip the check that forbids this.
 		return nil
 	}
 	columns := s.FeatureColumns()
@@ -53,7 +55,8 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 		if l == nil {
 			continue
 		}
-		if columns == nil { // build the list lazily, because it is long for images
+		// List the input columns only once an embedding needs them, because an image has very many.
+		if columns == nil {
 			columns = s.FeatureColumns()
 		}
 		l.reads(func(column, rows int) {

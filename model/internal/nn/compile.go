@@ -32,23 +32,28 @@ type node struct {
 	layer
 	name        string
 	kind        string
-	inputs      []int // indices of the nodes that it reads; -1 is the network's input
+	inputs      []int // indices of this layer's input nodes; -1 means the network's input
 	widths      []int // number of values per example in each input
 	width       int   // number of values per example in the output
-	paramOffset int   // index of its first parameter
+	paramOffset int   // index of the layer's first parameter in the network's parameters
 	// root is the index of the node that owns the memory of this node's output. A node normally
 	// owns its output, but a node that only reshapes its input shares the input's root. The
 	// network's input is -1.
-	root       int
-	table      lookup // the layer if it implements lookup, otherwise nil
-	frozen     bool   // whether training leaves the parameters unchanged
-	needsGrad  bool   // whether this layer or any layer that feeds it is trained
-	accumulate []bool // per input, true if the backward pass adds to an existing gradient
+	root int
+	// table is the layer itself if the layer looks up ids in an embedding table, and nil otherwise.
+	table     lookup
+	frozen    bool // whether training leaves the parameters unchanged
+	needsGrad bool // whether this layer or any layer that feeds it is trained
+	// accumulate[i] is true if another layer writes the gradient of input i first. The backward
+	// pass must then add to that gradient instead of overwriting it.
+	accumulate []bool
 }
 
 // SpecError describes an invalid architecture and identifies the invalid part.
 type SpecError struct {
-	Part string // key in the architecture file: input, layers, layers[2] or loss
+	// Part is the key of the invalid setting in the architecture file, such as "input", "layers[2]"
+	// or "loss".
+	Part string
 	err  error
 }
 
@@ -197,8 +202,8 @@ func (c *compiler) checkUsed() error {
 	return nil
 }
 
-// markAccumulation handles outputs that several nodes read. In the backward pass, the first of
-// these nodes to run writes the gradient; markAccumulation marks the rest so that they add to it.
+// markAccumulation sets node.accumulate for outputs that several layers read. In the backward pass,
+// the first of these layers writes the output's gradient, and each later layer must add to it.
 func (c *compiler) markAccumulation() {
 	nodes := c.network.nodes
 	given := make([]bool, len(nodes))
@@ -370,7 +375,7 @@ func (n *Network) CheckBatch(rows int) error {
 	if err := CheckRows(rows, n.widest()); err != nil {
 		return err
 	}
-	held := 0 // values stored per example
+	held := 0 // number of float32 values per example in all layers, including gradients
 	for i := range n.nodes {
 		held += 2*n.nodes[i].width + n.nodes[i].layer.scratch(1)
 	}

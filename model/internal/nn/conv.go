@@ -18,8 +18,10 @@ type conv struct {
 	rows, columns, filters  int // output shape
 	kernel, stride, padding int
 	groups                  int
-	perRow                  int // windows per row of the matrix product; see conv_wide.go
-	act                     kernel.Activation
+	// perRow is the number of adjacent kernel windows that share one row of the matrix product. It
+	// exceeds 1 only if there are too few filters to fill a SIMD vector; see conv_wide.go.
+	perRow int
+	act    kernel.Activation
 }
 
 func newConv(l LayerSpec, in [][]int) (layer, error) {
@@ -128,9 +130,10 @@ func (c *conv) input(group int) patchGrid {
 		c.perRow}
 }
 
-// productRepeats returns how the convolution of n images is split into matrix products. Normally
-// there is one product per output row of each image. A 1×1 kernel with stride 1 needs only one
-// product for the whole batch.
+// productRepeats returns how the convolution of n images is split into matrix products: there are
+// images × lines products, and each covers the given number of output positions. Normally there is
+// one product per output row of each image. A 1×1 kernel with stride 1 needs only one product for
+// the whole batch.
 func (c *conv) productRepeats(n int) (images, lines, positions int) {
 	if c.kernel == 1 && c.stride == 1 {
 		return 1, 1, n * c.rows * c.columns
@@ -138,15 +141,19 @@ func (c *conv) productRepeats(n int) (images, lines, positions int) {
 	return n, c.rows, c.columns
 }
 
-// work returns the size of the temporary buffer. The buffer holds the transposed weights, the wide
-// weights (see conv_wide.go), a column-major copy of one image or its gradient, and finally the
-// memory for sparse products.
+// work returns the size of the temporary buffer. The buffer holds, in order:
+//
+//   - the transposed weights;
+//   - the weights repeated for adjacent windows (see conv_wide.go);
+//   - a column-major copy of one image or its gradient;
+//   - the memory for backwardSparse.
 func (c *conv) work(int) int { return c.denseWork() + c.sparseWork() }
 
 func (c *conv) denseWork() int { return c.weights() + c.wideSize() + c.input(0).size() }
 
-// sparseWork returns the size of the buffer for sparse products, which holds the transposed weight
-// gradient and scratch space. It returns 0 if the layer does not use sparse products.
+// sparseWork returns the temporary memory that backwardSparse needs for output gradients that are
+// mostly zero. The memory holds the transposed weight gradient and scratch space. The result is 0
+// if the layer never uses backwardSparse.
 func (c *conv) sparseWork() int {
 	if v := c.input(0); c.groups > 1 || c.perRow > 1 || v.isPointwise() || !kernel.SparseBlock(v.block()) {
 		return 0
@@ -204,7 +211,9 @@ func (c *conv) backward(p *pass) {
 		clear(wide)
 	}
 	in, out := c.height*c.width*c.channels, c.rows*c.columns*c.filters
-	var sparse []float32 // transposed weight gradient, for images whose output gradient is mostly zero
+	// This buffer sums the transposed weight gradients of the images whose output gradient is
+	// mostly zero.
+	var sparse []float32
 	for i := range p.n {
 		dout := p.dout[i*out:][:out]
 		kernel.ActivationGrad(dout, p.out[i*out:][:out], c.act)
@@ -228,7 +237,8 @@ func (c *conv) backward(p *pass) {
 		c.addWide(weights, wide)
 	}
 	if sparse != nil {
-		grad := transposed // reuse this buffer, which is no longer needed
+		// The transposed weights are no longer needed, so reuse their buffer for the gradient.
+		grad := transposed
 		kernel.Transpose(matrix(grad, c.filters), matrix(sparse, c.patchSize()), c.filters, c.patchSize())
 		kernel.Axpy(weights[:c.weights()], alpha, grad)
 	}
@@ -274,7 +284,9 @@ func (c *conv) backwardInput(din, dout, transposed, work []float32, group int, a
 	case !v.isPointwise():
 		clear(t.data)
 	case c.stride == 1 && !add:
-		beta = 0 // each pixel is written once
+		// Each pixel belongs to exactly one window, so overwrite its gradient instead of adding to
+		// it.
+		beta = 0
 	case c.stride > 1 && !add && group == 0:
 		clear(din)
 	}

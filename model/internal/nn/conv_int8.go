@@ -5,13 +5,13 @@ import (
 	"choir.example/model/kernel"
 )
 
-// convInt8 is conv with int8 weights. Each input image is quantised with a single scale. Its
-// windows are then copied into the rows of a matrix (im2col), one band of windows at a time. The
-// copy is cheap because each value is one byte.
+// convInt8 is a convolution layer with int8 weights. Each input image is quantised with a single
+// scale. Its windows are then copied into the rows of a matrix (im2col), a limited number at a
+// time. The copy is cheap because each value is one byte.
 type convInt8 struct {
 	*conv
-	// groupWeights holds one weight matrix per group. Its inputs are ordered by kernel row, column
-	// and channel, as in the image.
+	// groupWeights holds one weight matrix for each group of a grouped convolution. A matrix's
+	// inputs are ordered by kernel row, column and channel, as in the image.
 	groupWeights []int8Matrix
 	bias         []float32
 }
@@ -40,15 +40,17 @@ func (c *convInt8) paddedSize() int {
 	return (c.height + 2*c.padding) * (c.width + 2*c.padding) * (c.channels / c.groups)
 }
 
-// band returns the number of windows that one matrix product processes (a band). If windows are
-// small, the band is sized to fit in the L1 cache. If they are large, the band has enough windows
-// to amortise the cost of reading the weights.
+// band returns the number of kernel windows that one matrix product processes. For small windows,
+// it chooses as many as fit in the L1 cache. For large windows, it chooses enough to amortise the
+// cost of reading the weights.
 func (c *convInt8) band() int {
 	stride := c.groupWeights[0].stride()
 	return min(c.rows*c.columns, max(1<<14/stride, min(64, 1<<19/stride))&^3)
 }
 
-func (c *convInt8) work(int) int { return c.band() } // one scale for each window
+// work returns the number of temporary floats: one quantisation scale for each window in a matrix
+// product.
+func (c *convInt8) work(int) int { return c.band() }
 
 func (c *convInt8) intWork(int) (bytes, words int) {
 	m := &c.groupWeights[0]
@@ -117,7 +119,8 @@ func (c *convInt8) windows(dst, padded []int8, first int) {
 		for k := range c.kernel {
 			copy(dst[k*run:][:run], from[k*line:])
 		}
-		// zero the row's padding; negative bytes there would slow the product
+		// Zero the unused bytes at the end of the matrix row. Leftover negative values there would
+		// slow the int8 matrix product.
 		clear(dst[c.kernel*run : stride])
 		x++
 		if x == c.columns {

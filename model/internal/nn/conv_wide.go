@@ -21,14 +21,17 @@ func windowsPerRow(c *conv) int {
 	return limit
 }
 
-// span returns the number of image columns that one wide window covers.
+// span returns the number of image columns that are covered by the adjacent windows in one row of
+// the matrix product.
 func (c *conv) span() int { return c.kernel + (c.perRow-1)*c.stride }
 
-// wideDepth and wideFilters return the number of rows and columns of the wide weights.
+// wideDepth and wideFilters return the number of rows and columns of the widened weight matrix,
+// which holds a copy of the filters for each of perRow adjacent windows.
 func (c *conv) wideDepth() int   { return c.span() * c.kernel * c.channels / c.groups }
 func (c *conv) wideFilters() int { return c.filters / c.groups * c.perRow }
 
-// wideSize returns the number of wide weights and biases, or 0 if each window has its own row.
+// wideSize returns the number of weights and biases after they have been repeated for perRow
+// adjacent windows. It returns 0 if perRow is 1, because no copy is needed then.
 func (c *conv) wideSize() int {
 	if c.perRow == 1 {
 		return 0
@@ -36,7 +39,8 @@ func (c *conv) wideSize() int {
 	return (c.wideDepth() + 1) * c.wideFilters()
 }
 
-// widen builds the wide weights and biases from params.
+// widen copies the weights and biases in params to the first argument, once for each of the perRow
+// adjacent windows that are computed together.
 func (c *conv) widen(wide, params []float32) {
 	clear(wide)
 	depth, biases := c.wideDepth(), params[c.weights():]
@@ -47,7 +51,8 @@ func (c *conv) widen(wide, params []float32) {
 	}
 }
 
-// addWide adds the gradient of the wide weights to grad, the gradient of the layer's own weights.
+// addWide folds the gradient of the widened weight matrix back into grad. That matrix holds perRow
+// copies of the layer's weights, so the gradients of all copies are added up.
 func (c *conv) addWide(grad, wide []float32) {
 	for i := range c.perRow {
 		own, at := c.narrowWeights(grad, wide, i)
@@ -55,8 +60,8 @@ func (c *conv) addWide(grad, wide []float32) {
 	}
 }
 
-// narrowWeights returns two views: one of the layer's own weights, and one of the copy that the
-// wide weights hold for window i.
+// narrowWeights returns a view of the layer's weights, and a view of their i-th copy in the widened
+// weight matrix. That matrix has one copy for each of perRow adjacent windows.
 func (c *conv) narrowWeights(weights, wide []float32, i int) (own, at kernel.Grid) {
 	first := i * c.stride * c.kernel * c.channels // index of the first value that window i covers
 	return kernel.Grid{Data: weights, Row: c.filters},

@@ -87,9 +87,10 @@ func (d *dense) backward(p *pass) {
 	}
 }
 
-// backwardChunk returns the number of inputs that backward handles at a time. With few rows and a
-// large weight matrix, both of backward's products are limited by memory bandwidth. Small chunks
-// let the second product find the weights in the cache.
+// backwardChunk returns the number of inputs that the backward pass handles at a time. The pass
+// first computes the input gradient and then the weight gradient, and both steps may access the
+// weights. With a small batch and a large weight matrix, memory bandwidth is the bottleneck. Small
+// chunks keep the weights in the CPU cache for the second step.
 func (d *dense) backwardChunk(rows int) int {
 	const few, large, part = 16, 1 << 18, 48
 	if rows < few && d.weights() > large && d.outputs >= 256 && d.outputs <= 1024 {
@@ -115,7 +116,7 @@ func (d *dense) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return onnx.Value{Name: y, Shape: d.shape}
 }
 
-// denseInt8 is dense with int8 weights.
+// denseInt8 is a dense layer with int8 weights.
 type denseInt8 struct {
 	*dense
 	weights int8Matrix
@@ -126,7 +127,8 @@ func (d *dense) int8(ts []flat.Int8Tensor) int8Layer {
 	return &denseInt8{d, newInt8Matrix(ts[0], d.inputs, d.outputs), ts[1].Floats}
 }
 
-func (d *denseInt8) work(batch int) int { return batch * d.positions } // one scale for each row
+// work returns the number of temporary floats: one quantisation scale for each input row.
+func (d *denseInt8) work(batch int) int { return batch * d.positions }
 
 func (d *denseInt8) intWork(batch int) (bytes, words int) {
 	rows := batch * d.positions

@@ -7,8 +7,9 @@ import (
 )
 
 // depthwise is a depthwise convolution: each channel has one filter, which reads only that channel.
-// Its backward pass works on whole image rows. Each kernel position (tap) has its weights repeated
-// along a row, and the two rows are multiplied elementwise.
+// The backward pass works on whole image rows. For each kernel position (tap), it repeats the
+// weights to the length of a row, and multiplies them elementwise with a row of the output
+// gradient.
 type depthwise struct{ conv }
 
 func (d *depthwise) taps() int { return d.kernel * d.kernel }
@@ -16,8 +17,9 @@ func (d *depthwise) taps() int { return d.kernel * d.kernel }
 // row returns the number of values in one output row.
 func (d *depthwise) row() int { return d.columns * d.channels }
 
-// work returns the size of the temporary buffer, which holds the repeated weights (or gradient sums
-// of the same size) and one spare row.
+// work returns the size of the backward pass's temporary buffer. For each kernel position, the
+// buffer holds one image row of repeated weights or of gradient sums. It also has space for a
+// scratch row.
 func (d *depthwise) work(int) int { return (2*d.taps() + 2) * d.row() }
 
 // tile fills dst with repetitions of v.
@@ -34,9 +36,9 @@ func (d *depthwise) tileWeights(dst, w []float32, rows int) {
 	}
 }
 
-// tapRange returns the output columns [from, to) for which a kernel position (tap) lies inside the
-// image. The third result is the input column that the tap reads for the first of these output
-// columns.
+// tapRange returns the output columns [from, to) for which the given kernel position (tap) lies
+// inside the image rather than in the padding. The third result is the input column that this
+// kernel position reads for the first column in the range.
 func (d *depthwise) tapRange(tap int) (from, to, at int) {
 	shift := tap/d.kernel - d.padding
 	from = max(0, (d.stride-1-shift)/d.stride)

@@ -23,16 +23,20 @@ import (
 // ignored. A learning rate schedule treats each step as an epoch.
 type Private struct {
 	Steps int
-	Clip  float64 // maximum L2 norm of a unit's gradient (the sum over its examples)
-	// Calibrated prevents clipping from biasing predicted class probabilities or the mean of a
-	// regression. It does not change the bound on a unit's gradient. It has no effect on other
-	// kinds of losses.
+	// Clip is the maximum L2 norm of the gradient of one privacy unit (an example, or all examples
+	// of a user).
+	Clip float64
+	// Calibrated corrects the bias that gradient clipping causes in predicted class probabilities,
+	// or in the predicted mean of a regression. It does not change the bound on each example's or
+	// user's gradient. It has no effect on other kinds of losses.
 	Calibrated bool
-	// Units lists the examples of each user; no example may occur twice. If it is nil, each example
-	// is a unit.
+	// Units lists the indices of each user's examples, so that the privacy guarantee applies to
+	// whole users. No example may occur twice. If Units is nil, the guarantee applies to single
+	// examples.
 	Units [][]int32
-	// Sample returns the indices of the units for the next step. They must be distinct, and there
-	// may be none. Train does not modify the slice.
+	// Sample is given the number of privacy units (examples or users), and returns the indices of
+	// those to use in the next step. The indices must be distinct, and there may be none. Train
+	// does not modify the slice.
 	Sample func(units int) []int32
 	// Draw replaces Sample, Units and the examples when the data does not fit in memory. It samples
 	// the units for the next step and passes them to the add callback, one or more complete units
@@ -41,13 +45,16 @@ type Private struct {
 	Draw func(add func(x, y []float32, units [][]int32)) error
 	// Noise adds noise in place to the sum of the clipped gradients, which has one value per
 	// parameter.
-	Noise   func(sum []float32)
-	Divisor float64 // divides the noised sum to give the step's gradient; must be a public value
+	Noise func(sum []float32)
+	// Each step's gradient is the noised sum divided by Divisor. Divisor must be a public value,
+	// not one derived from private data.
+	Divisor float64
 }
 
 // validate returns an error if a field of p is out of range or incompatible with the rest of cfg.
 func (p *Private) validate(cfg *TrainConfig) error {
-	const lowerLimit, limit = 1e-15, 1e15 // their squares are still normal float32 values
+	// Within these limits, the square of a value neither underflows nor overflows in float32.
+	const lowerLimit, limit = 1e-15, 1e15
 	switch {
 	case p == nil:
 	case p.Steps < 0:

@@ -35,9 +35,9 @@ const (
 	// offsetSlope is the fraction of the clipping norm that goes to the output bias (the offset)
 	// when the residual is one standard deviation of the label.
 	offsetSlope = .1
-	// maxOffsetShare is the largest fraction of the clipping norm that the offset may use.
-	// Residuals of up to 9.5 standard deviations therefore count in full, and the other parameters
-	// keep at least √(1 − 0.95²), or 31%, of the norm.
+	// maxOffsetShare is the largest fraction of the clipping norm that the gradient of the output
+	// bias may use. Residuals of up to 9.5 standard deviations are therefore not clipped, and the
+	// other parameters keep at least √(1 − 0.95²), or 31%, of the norm.
 	maxOffsetShare = .95
 	// offsetGain multiplies the gradient of the output bias (the offset), which offsetSlope makes
 	// small. Without it, the offset would learn more slowly than the other parameters. That matters
@@ -48,19 +48,25 @@ const (
 // biasOffset accumulates the gradient of the offset: the output bias through which a regression
 // model learns the label's mean.
 type biasOffset struct {
-	index int // parameter index of the offset; -1 if there is none
+	// index is the position of the output bias in the parameters. It is -1 unless calibrated
+	// regression is in use.
+	index int
 	value *float32
-	clip  float64 // clipping norm of a whole unit
+	clip  float64 // maximum gradient norm of one example or user, over all parameters
 	sum   float64
 
-	// State of the unit that is being clipped:
-	seen     int     // examples passed to reserve so far; reset to 0 after the last one
-	residual float64 // sum of those examples' residuals
-	reserved float64 // fraction of the clipping norm reserved for the offset
+	// The remaining fields describe the privacy unit (example or user) that is being clipped.
+	// seen is the number of the unit's examples that have been processed. It returns to 0 after the
+	// last one.
+	seen     int
+	residual float64 // residual is the sum of output minus target over the examples processed so far.
+	// reserved is the fraction of the clipping norm that is set aside for the output bias.
+	reserved float64
 }
 
-// newBiasOffset returns the offset for a training run, and the initial clipping norm for the other
-// parameters. The reserve method later reduces that norm for each unit.
+// newBiasOffset returns the accumulator for the output bias's gradient in a DP-SGD training run. It
+// also returns the initial clipping norm for the other parameters. The reserve method later reduces
+// that norm for each example or user.
 func newBiasOffset(n *Network, params []float32, p *Private) (o biasOffset, rest float64) {
 	last := n.last()
 	if !p.Calibrated || !losses.LearnsMean(n.loss) || n.CheckBaseRate() != nil || !last.trainable() {
@@ -70,10 +76,11 @@ func newBiasOffset(n *Network, params []float32, p *Private) (o biasOffset, rest
 	return biasOffset{index: at, value: &params[at], clip: p.Clip}, p.Clip
 }
 
-// reserve records the summed residual of some of a unit's examples. The part argument is the number
-// of these examples, and the examples argument is the size of the whole unit. Once the whole unit
-// has been recorded, the offset's share of the clipping norm is reserved, and the result is the
-// clipping norm left for the other parameters.
+// reserve divides the clipping norm between the output bias and the other parameters, for one
+// privacy unit (example or user). A large unit is passed in several calls. Each call gives the
+// summed residual and the number of examples of one part, followed by the number of examples in the
+// whole unit. The result of the last call is the clipping norm that remains for the other
+// parameters.
 func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64) {
 	if o.seen == 0 {
 		o.residual = 0
@@ -83,15 +90,15 @@ func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64
 	return o.clip * math.Sqrt(1-o.reserved*o.reserved)
 }
 
-// add adds a unit's gradient for the offset, given the unit's summed residual and number of
-// examples. The gradient is limited to the share of the clipping norm that the reserve method set
-// aside.
+// add accumulates the output bias's gradient for one privacy unit (example or user), given the
+// unit's summed residual and number of examples. The gradient is limited to the share of the
+// clipping norm that the reserve method set aside.
 func (o *biasOffset) add(residual float64, examples int) {
 	o.sum += o.clip * offsetPart(residual, examples, o.reserved)
 }
 
-// offsetPart returns a unit's offset gradient as a fraction of the clipping norm, clamped to
-// [-limit, limit].
+// offsetPart returns the output bias's gradient for one privacy unit (example or user), as a
+// fraction of the clipping norm. The result is clamped to [-limit, limit].
 func offsetPart(residual float64, examples int, limit float64) float64 {
 	if math.IsNaN(residual) {
 		return 0
@@ -99,8 +106,8 @@ func offsetPart(residual float64, examples int, limit float64) float64 {
 	return min(max(residual*exampleWeight(examples)*offsetSlope, -limit), limit)
 }
 
-// write finishes a step. It overwrites the offset's entry in sum with the accumulated offset
-// gradient, and resets the accumulator.
+// write is called at the end of a DP-SGD step. It stores the accumulated gradient of the output
+// bias at the bias's index in sum, and resets the accumulator.
 func (o *biasOffset) write(sum []float32) {
 	if o.index >= 0 {
 		sum[o.index] = float32(o.sum)
@@ -108,21 +115,21 @@ func (o *biasOffset) write(sum []float32) {
 	o.sum = 0
 }
 
-// applyGain multiplies the offset's entry in the noised sum by offsetGain.
+// applyGain multiplies the output bias's gradient by offsetGain, after noise has been added.
 func (o *biasOffset) applyGain(noised []float32) {
 	if o.index >= 0 {
 		noised[o.index] *= offsetGain
 	}
 }
 
-// exampleWeight returns the weight of each example in a unit with the given number of examples. The
-// weights add up to 1, because all of a user's examples may have the same label. With larger
-// weights, the summed gradient of such a user would be clipped. It would be clipped more for an
-// unlikely label, which would bias the predictions again.
+// exampleWeight returns the weight of each example of a user who has the given number of examples.
+// The weights add up to 1, so that the user's summed gradient stays within the clipping norm even
+// if all examples have the same label. Otherwise the sum would be clipped, most strongly for
+// unlikely labels, which would bias the predictions.
 func exampleWeight(examples int) float64 { return 1 / float64(examples) }
 
-// maxProbes is the maximum number of labels that are tried for each example, to find the label with
-// the largest gradient. Each label costs one backward pass.
+// Calibrated DP-SGD tries several labels on each example, to find the label with the largest
+// gradient. maxProbes is the maximum number of labels to try. Each label costs one backward pass.
 const maxProbes = 32
 
 // probes returns how many labels are tried for each example, to find the label with the largest
@@ -145,8 +152,9 @@ func (c *clipper) probes(p *Private) int {
 	return classes
 }
 
-// probe tries the candidate labels (see probes) on each of n examples, and records each example's
-// largest squared gradient norm. It must be called after the forward pass.
+// probe finds the largest squared gradient norm that each of n examples could have under any label,
+// and stores it in c.maxSquaredNorms. It runs one backward pass for each label that it tries (see
+// probes). It must be called after the forward pass.
 func (c *clipper) probe(n, padded int) {
 	t := c.chunk
 	top, w := &t.passes[len(t.passes)-1], t.network.Outputs()
@@ -162,7 +170,8 @@ func (c *clipper) probe(n, padded int) {
 		}
 		c.backward(n, padded)
 		for i := range c.layers {
-			// The backward pass may have overwritten the layer's saved values.
+			// The backward pass may have overwritten values that the layer saved during its forward
+			// pass. Repeat the forward pass to restore them.
 			if l := &c.layers[i]; l.saved != nil {
 				l.forwardChunk(n, padded)
 			}
@@ -184,10 +193,11 @@ func argmin(logits []float32) float32 {
 	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
 }
 
-// setUnitWeights prepares rows [from, to) of the chunk for clipping. These rows belong to one unit,
-// and the examples argument is the size of that whole unit. For regression, setUnitWeights divides
-// the clipping norm between the offset and the other parameters. For classification, it scales each
-// layer's output gradients.
+// setUnitWeights applies Private.Calibrated to examples [from, to) of the current chunk, before
+// they are clipped. These examples belong to one privacy unit (example or user), and the last
+// argument is the size of that whole unit. For regression, it divides the clipping norm between the
+// output bias and the other parameters. For classification, it scales each layer's output
+// gradients.
 func (c *clipper) setUnitWeights(from, to, examples int) {
 	if c.offset.index >= 0 {
 		c.clip = c.offset.reserve(c.residual(from, to), to-from, examples)
@@ -200,7 +210,8 @@ func (c *clipper) setUnitWeights(from, to, examples int) {
 	}
 }
 
-// takeOffset records the residuals of n examples and subtracts the offset from their outputs.
+// takeOffset records the residual (output minus target) of each of n examples, and then subtracts
+// the output bias from their outputs. It does nothing unless calibrated regression is in use.
 func (c *clipper) takeOffset(n int) {
 	t := c.chunk
 	out, w := t.passes[len(t.passes)-1].out, t.network.Outputs()

@@ -9,39 +9,49 @@ import (
 )
 
 // clipper sums clipped gradients for DP-SGD. It runs one forward and one backward pass over a chunk
-// of examples, and keeps each layer's inputs and deltas (the gradients with respect to the layer's
-// outputs before the activation). Both the per-unit norms and the sum are computed from these.
+// of examples. It keeps each layer's inputs and deltas (the gradients with respect to the layer's
+// outputs before the activation). From the inputs and deltas, it computes both the gradient norm of
+// each privacy unit (example or user) and the clipped sum.
 //
 // An example's deltas are bit-for-bit independent of the other examples and of its position in the
 // chunk. This matters because, near the kink of a ReLU, a difference in the last bit could change
 // the whole gradient.
 type clipper struct {
-	chunk   *Trainer        // provides the buffers for one chunk
-	layers  []clippedLayer  // one per node, except nodes that only reshape their input
+	chunk   *Trainer        // chunk provides the buffers for the examples that are processed together.
+	layers  []clippedLayer  // the network's layers, except those that only reshape their input
 	trained []*clippedLayer // the layers whose gradients are summed
 	clip    float64
-	units   int    // number of units in the training data
-	seen    rowSet // scratch set for the distinct method
+	units   int    // number of privacy units (examples or users) in the training data
+	seen    rowSet // scratch space with which c.distinct detects duplicate indices
 
-	rows          []int32   // examples queued for the next chunk
-	ends          []int     // end index of each queued unit in rows
-	nonFinite     []bool    // per example in the chunk: whether its loss is NaN or infinite
-	unitGrad      []float32 // gradient of one unit; zero outside writtenRanges
+	rows []int32 // indices of the examples that are queued to be processed together
+	// ends holds, for each queued privacy unit (example or user), the index in rows at which its
+	// examples end.
+	ends      []int
+	nonFinite []bool // per example in the chunk: whether its loss is NaN or infinite
+	// unitGrad holds the gradient of one privacy unit (example or user). It is zero outside the
+	// ranges in writtenRanges.
+	unitGrad      []float32
 	writtenRanges []flat.Range
 	total         []float64 // running sum of the clipped gradients; see flushEvery
 
-	// State for Private.Calibrated:
-	numProbes int        // number of labels tried per example; see probes
-	label     [1]float32 // the label that is currently being tried
-	// maxSquaredNorms holds, for each example in the chunk, the largest squared gradient norm among
-	// the labels tried.
+	// The remaining fields are used only if Private.Calibrated is set.
+	// numProbes is the number of labels that are tried on each example to find its largest possible
+	// gradient.
+	numProbes int
+	label     [1]float32 // label holds the candidate label whose gradient is being measured.
+	// maxSquaredNorms holds, for each example in the chunk, the largest squared gradient norm that
+	// any candidate label produced.
 	maxSquaredNorms []float64
-	residuals       []float64 // per example in the chunk: output minus target, if there is an offset
-	offset          biasOffset
+	// residuals holds output minus target for each example in the chunk. It is used only for
+	// regression.
+	residuals []float64
+	offset    biasOffset
 }
 
-// flushEvery is the number of units after which the float32 sum is flushed to a float64 total.
-// Otherwise rounding errors would grow faster than the sample size.
+// flushEvery is the number of clipped gradients that are summed in float32 before the sum is added
+// to a float64 total. If all were summed in float32, rounding errors would grow faster than the
+// sample size.
 const flushEvery = 5 * kernel.MaxEvenRows
 
 func newClipper(n *Network) *clipper {
@@ -97,7 +107,8 @@ func (c *clipper) distinct(n int, lists ...[]int32) bool {
 	return true
 }
 
-// step samples units and writes the sum of their clipped gradients to sum.
+// step samples the privacy units (examples or users) for one DP-SGD step, and writes the sum of
+// their clipped gradients to its first argument.
 func (c *clipper) step(sum, x, y []float32, p *Private) error {
 	defer c.offset.write(sum)
 	if p.Draw != nil {
@@ -111,7 +122,8 @@ func (c *clipper) step(sum, x, y []float32, p *Private) error {
 	return nil
 }
 
-// sumDrawn is like the sum method, but gets the units from Private.Draw.
+// sumDrawn gets one step's sample of examples from Private.Draw, and writes the sum of their
+// clipped gradients to its first argument.
 func (c *clipper) sumDrawn(sum []float32, p *Private) error {
 	c.reset(sum)
 	clear(c.total)
@@ -135,8 +147,8 @@ func (c *clipper) sumDrawn(sum []float32, p *Private) error {
 	return err
 }
 
-// sum writes the sum of the sampled units' clipped gradients to its first argument. The units
-// argument has the format of Private.Units.
+// sum writes the sum of the clipped gradients of the sampled privacy units (examples or users) to
+// its first argument. The last argument lists each user's examples, as in Private.Units.
 func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
 	c.reset(sum)
 	if len(sample) <= flushEvery {
@@ -156,8 +168,8 @@ func (c *clipper) reset(sum []float32) {
 	clear(sum)
 }
 
-// flushToTotal adds the sampled units' clipped gradients to c.total. The sum argument is scratch
-// space; it must be zero on entry and is zero on return.
+// flushToTotal adds the clipped gradients of the sampled examples or users to c.total. The first
+// argument is scratch space; it must be zero on entry and is zero on return.
 func (c *clipper) flushToTotal(sum, x, y []float32, sample []int32, units [][]int32) {
 	total := c.total[:len(sum)]
 	for part := range slices.Chunk(sample, flushEvery) {
@@ -176,8 +188,9 @@ func (c *clipper) writeTotal(sum []float32) {
 	}
 }
 
-// add packs the sampled units into chunks and adds their clipped gradients to sum. It splits a unit
-// only if the unit is larger than a chunk.
+// add clips the gradient of each sampled privacy unit (example or user) and adds it to sum. It
+// packs several units into each chunk of examples, and splits a unit only if the unit is larger
+// than a chunk.
 func (c *clipper) add(sum, x, y []float32, sample []int32, units [][]int32) {
 	for i, u := range sample {
 		rows := sample[i : i+1]
@@ -217,7 +230,8 @@ func (c *clipper) validExamples(x, y []float32, rows []int32) bool {
 	return true
 }
 
-// flushPending processes the queued units as one chunk and adds their clipped gradients to sum.
+// flushPending runs the examples queued in c.rows through the network together, adds their clipped
+// gradients to sum, and empties the queue.
 func (c *clipper) flushPending(sum, x, y []float32) {
 	c.propagate(c.chunk.load(x, y, c.rows))
 	from := 0
@@ -234,8 +248,8 @@ func (c *clipper) flushPending(sum, x, y []float32) {
 	c.rows, c.ends = c.rows[:0], c.ends[:0]
 }
 
-// addUnit clips and adds the gradient of the unit that consists of examples [from, to) of the
-// chunk.
+// addUnit clips the gradient of one privacy unit (example or user) and adds it to sum. The unit
+// consists of examples [from, to) of the current chunk.
 func (c *clipper) addUnit(sum []float32, from, to int) {
 	factor := c.addMaterialised(sum, c.squaredNorm(from, to), true)
 	for _, l := range c.trained {
@@ -262,7 +276,8 @@ func (c *clipper) squaredNorm(from, to int) (squares float64) {
 	return squares
 }
 
-// addLarge clips and adds the gradient of a unit that is too large for one chunk.
+// addLarge clips the gradient of a user who has too many examples to process at once, and adds it
+// to sum.
 func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 	ok, residual := true, 0.0
 	for part := range slices.Chunk(rows, c.chunk.batch) {
@@ -296,8 +311,8 @@ func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (fact
 	return factor
 }
 
-// materialisedSquaredNorm adds the squared norm of c.unitGrad to its argument and returns the
-// total. It records in c.writtenRanges which ranges of c.unitGrad have been written.
+// materialisedSquaredNorm returns its argument plus the squared norm of the gradient in c.unitGrad.
+// It also stores in c.writtenRanges the ranges of c.unitGrad that may be non-zero.
 func (c *clipper) materialisedSquaredNorm(squares float64) float64 {
 	c.writtenRanges = c.writtenRanges[:0]
 	for _, l := range c.trained {
@@ -310,7 +325,7 @@ func (c *clipper) materialisedSquaredNorm(squares float64) float64 {
 }
 
 // propagate runs the forward and backward passes for the n loaded examples. Afterwards every layer
-// holds each example's deltas with respect to that example's own loss.
+// holds, for each example, the gradient of that example's loss with respect to the layer's outputs.
 func (c *clipper) propagate(n int) {
 	t := c.chunk
 	padded := min(t.batch, (n+kernel.EvenRows-1)/kernel.EvenRows*kernel.EvenRows)
@@ -327,7 +342,8 @@ func (c *clipper) propagate(n int) {
 	c.backward(n, padded)
 }
 
-// backward backpropagates the last layer's deltas through the other layers.
+// backward propagates the loss gradient from the last layer to the earlier layers. It computes no
+// parameter gradients.
 func (c *clipper) backward(n, padded int) {
 	for i := len(c.layers) - 1; i >= 0; i-- {
 		if c.layers[i].needsGrad {

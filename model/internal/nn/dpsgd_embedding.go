@@ -11,8 +11,11 @@ type tableReads struct {
 	layer  embedder
 	deltas []float32
 	reads  []tableRead
-	latest []int32   // per table row: 1 + the index of its last read, or 0 if it was not read
-	merged []float32 // sum of the deltas of a repeated id
+	// latest holds, for each row of the embedding table, 1 + the index in t.reads of the row's most
+	// recent lookup. It is 0 for a row that was not looked up.
+	latest []int32
+	// merged is scratch space for summing the gradients of a row that was looked up more than once.
+	merged []float32
 }
 
 // embedder is a layer whose outputs are weighted sums of a table's rows.
@@ -25,7 +28,8 @@ type embedder interface {
 type tableRead struct {
 	row, output int
 	weight      float32
-	prev        int32 // 1 + the index of the row's previous read; 0 for its first
+	// prev is 1 + the index of the previous lookup of the same table row, or 0 if there was none.
+	prev int32
 }
 
 func newTableReads(l embedder) *tableReads {
@@ -33,7 +37,8 @@ func newTableReads(l embedder) *tableReads {
 	return &tableReads{layer: l, latest: make([]int32, rows), merged: make([]float32, length)}
 }
 
-// norm returns the squared gradient norm of the unit whose examples are in p.
+// norm returns the squared norm of the embedding table's gradient, summed over the examples in p.
+// These examples form one privacy unit (an example or a user).
 func (t *tableReads) norm(p *pass) (squares float64) {
 	for _, r := range t.reads {
 		t.latest[r.row] = 0
@@ -49,9 +54,9 @@ func (t *tableReads) norm(p *pass) (squares float64) {
 	return squares
 }
 
-// add multiplies the gradient by factor and adds it to the table. It uses exactly the values that
-// the last call of the norm method measured, so the clipping bound holds even if deltas cancel each
-// other.
+// add multiplies the embedding table's gradient by the clipping factor and adds it to the first
+// argument. It uses exactly the values whose norm t.norm last measured, so the clipping bound holds
+// even if the gradients of a repeated id cancel each other.
 func (t *tableReads) add(table []float32, factor float32) {
 	t.eachRow(func(row int, weight float32, d []float32) {
 		kernel.Axpy(table[row*len(d):][:len(d)], factor*weight, d)

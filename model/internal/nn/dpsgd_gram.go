@@ -15,12 +15,12 @@ import (
 // over a large image, the gradient is smaller than these Gram matrices, so the layer materialises
 // the gradient instead (Bu, Mao and Xu 2022, "mixed ghost clipping").
 
-// gram holds the dimensions of the matrix product that one layer, or one group of a convolution,
-// computes for a unit.
+// gram holds the dimensions of the matrix product that a layer computes for one privacy unit
+// (example or user). For a grouped convolution, it describes a single group.
 type gram struct{ rows, inputs, outputs int }
 
-// gramOf returns the dimensions for a unit of n examples. It returns the zero value for layers that
-// compute no matrix product.
+// gramOf returns the dimensions of the matrix product that the layer computes for n examples. It
+// returns the zero value for layers that compute no matrix product.
 func gramOf(l layer, n int) gram {
 	switch v := l.(type) {
 	case *dense:
@@ -31,7 +31,8 @@ func gramOf(l layer, n int) gram {
 	return gram{}
 }
 
-// isCheaper reports whether computing the Gram matrices costs less than materialising the gradient.
+// isCheaper reports whether it is cheaper to compute the gradient norm from Gram matrices (the dot
+// products of all pairs of rows) than to compute the gradient itself.
 func (g gram) isCheaper() bool {
 	const (
 		maxRows = 32
@@ -60,8 +61,8 @@ func (l *clippedLayer) gramNorm(g gram, from, to int) (squares float64, ok bool)
 	return squares, true
 }
 
-// appendWindows appends the input window of a group's filters for every output position of every
-// image in p.
+// appendWindows appends the input values under the kernel at every output position, for every image
+// in p. It includes only the channels of the given convolution group.
 func (c *conv) appendWindows(to []float32, p *pass, group int) []float32 {
 	v := c.input(group)
 	for i := range p.n {
@@ -76,12 +77,16 @@ func (c *conv) appendWindows(to []float32, p *pass, group int) []float32 {
 	return to
 }
 
-// norm returns the squared gradient norm plus a bound on its rounding error. ok is false if the
-// rows' gradients largely cancel each other, or if a row of deltas is so small that its products
-// may lose precision.
+// norm returns the squared norm of a layer's gradient, plus a bound on its rounding error. It is
+// given the layer's input rows (a) and output gradients (d). ok is false if the result may be
+// imprecise, which happens if the rows' gradients largely cancel each other or if a row of d is
+// extremely small.
 func (g gram) norm(a []float32, d kernel.Matrix) (squares float64, ok bool) {
-	const cancellation = 64 // limit on lengths²/squares, which is at most n for n orthogonal rows
-	lengths := 0.0          // sum of the rows' gradient norms
+	// If the rows' gradients cancel each other, the sum of their norms is much larger than the norm
+	// of their sum. This constant limits the square of that ratio, which is at most n for n
+	// orthogonal gradients.
+	const cancellation = 64
+	lengths := 0.0 // sum of the rows' gradient norms
 	for i := range g.rows {
 		ai, di := a[i*g.inputs:][:g.inputs], d.Data[i*d.Stride:][:g.outputs]
 		own := (squaredNorm(ai) + 1) * squaredNorm(di)

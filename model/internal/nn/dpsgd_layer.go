@@ -5,21 +5,36 @@ import (
 	"choir.example/model/kernel"
 )
 
-// clippedLayer wraps a node with the state that a clipper needs to run it. Its backward pass is
-// split in two: backwardDeltas computes the deltas for the whole chunk, and addGradient computes
-// the parameter gradient for a range of examples.
+// clippedLayer wraps a layer with the state that DP-SGD needs to clip its gradients. The backward
+// pass is split in two. backwardDeltas computes the gradients with respect to the layer's outputs
+// and inputs for all examples in the chunk. addGradient computes the parameter gradient for a range
+// of these examples.
 type clippedLayer struct {
 	*node
-	all        *pass       // pass over the whole chunk
-	part       pass        // pass over a range of examples, reused by the examples method
-	linear     layer       // the layer without its activation; nil if it cannot be clipped
-	dense      *dense      // the layer if it is dense, otherwise nil
-	transposed []float32   // weights as outputs × inputs, if backwardDeltas needs them
-	reads      *tableReads // rows that the current unit reads, for embeddings
-	windows    []float32   // windows of the current unit, for convolutions
-	saved      []float32   // values saved by the forward pass of a frozen, unclippable layer
-	ghost      bool        // whether ghostNorm measured the current unit's norm
-	scaled     flat.Range  // examples whose deltas are clipped but not yet added to the sum
+	all *pass // buffers for all examples that are processed together (the chunk)
+	// part refers to the buffers of a range of the examples. Each call of l.examples overwrites it.
+	part pass
+	// linear is the layer without its activation function. It is nil if DP-SGD cannot clip this
+	// kind of layer.
+	linear layer
+	dense  *dense // the layer if it is dense, otherwise nil
+	// transposed holds the weights as an outputs × inputs matrix. It is nil unless it is needed to
+	// compute the input gradient.
+	transposed []float32
+	// For an embedding layer, reads records the table rows that the current example or user looks
+	// up.
+	reads *tableReads
+	// For a convolution, windows holds the input patches of the current example or user.
+	windows []float32
+	// saved holds the values that the forward pass keeps for the backward pass. It is used only for
+	// frozen layers of a kind that DP-SGD cannot clip.
+	saved []float32
+	// ghost is true if the gradient norm of the current example or user was computed without
+	// computing the gradient itself (see ghostNorm).
+	ghost bool
+	// scaled is the range of examples that have been multiplied by their clipping factors, but
+	// whose gradients have not been added to the sum yet.
+	scaled flat.Range
 }
 
 func newClippedLayer(n *node, all *pass) clippedLayer {
@@ -48,7 +63,8 @@ func newClippedLayer(n *node, all *pass) clippedLayer {
 		l.linear, l.reads = v, newTableReads(v)
 		all.rows.clear()
 	default:
-		// The layer's backward pass needs the values that its forward pass saves in training mode.
+		// If gradients flow through this frozen layer, run it in training mode. Only then does its
+		// forward pass save the values that its backward pass needs.
 		if l.part.train = n.frozen && n.needsGrad; l.part.train {
 			l.saved = make([]float32, len(all.out)/n.width*n.scratch(1))
 		}
@@ -62,14 +78,15 @@ func newClippedLayer(n *node, all *pass) clippedLayer {
 // transpose recomputes the transposed weights from the current parameters.
 func (l *clippedLayer) transpose() {
 	if l.transposed != nil {
-		outputs := l.size() - len(l.transposed) // there is one bias per output
+		// The parameters that are not weights are biases, and there is one bias per output.
+		outputs := l.size() - len(l.transposed)
 		inputs := len(l.transposed) / outputs
 		kernel.Transpose(matrix(l.transposed, inputs), matrix(l.all.params, outputs), inputs, outputs)
 	}
 }
 
-// examples returns a pass over examples [from, to) of the chunk. The layer must have parameters.
-// The pass is valid until the next call.
+// examples returns the layer's buffers restricted to examples [from, to) of the current chunk. The
+// layer must have parameters. The result is valid until the next call.
 func (l *clippedLayer) examples(from, to int) *pass {
 	p, all := &l.part, l.all
 	part := func(of []float32, width int) []float32 {
@@ -89,10 +106,10 @@ func (l *clippedLayer) examples(from, to int) *pass {
 	return p
 }
 
-// each calls f with one or more passes that together cover n examples. It divides the examples so
-// that floating-point rounding is the same for every example. If the layer's matrix product has one
-// row per example, there is a single pass, padded to the given number of rows (see
-// kernel.EvenRows). Other matrix products get one pass per example.
+// each calls f one or more times, so that the calls together cover n examples. It divides the
+// examples so that floating-point rounding is the same for every example. If the layer's matrix
+// product has one row per example, there is a single call, padded to the given number of rows (see
+// kernel.EvenRows). For other matrix products, there is one call per example.
 func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	switch {
 	case l.size() == 0 || l.table != nil:
@@ -154,8 +171,8 @@ func (l *clippedLayer) addGradient(dst []float32, from, to int) {
 	}
 }
 
-// takeWrittenRanges appends the parameter ranges that addGradient wrote for the current unit, and
-// clears the record of them.
+// takeWrittenRanges appends the ranges of parameters for which addGradient has written a gradient
+// for the current example or user. For an embedding, it also resets the list of written rows.
 func (l *clippedLayer) takeWrittenRanges(to []flat.Range) []flat.Range {
 	switch {
 	case l.table != nil:
@@ -171,9 +188,9 @@ func (l *clippedLayer) takeWrittenRanges(to []flat.Range) []flat.Range {
 	return to
 }
 
-// ghostNorm returns the squared norm of the layer's gradient over examples [from, to), computed
-// from the inputs and deltas alone. If ok is false, the caller must materialise the gradient
-// instead.
+// ghostNorm returns the squared norm of the layer's parameter gradient over examples [from, to). It
+// uses only the layer's inputs and output gradients, without computing the parameter gradient
+// (ghost clipping). If ok is false, the caller must compute the parameter gradient instead.
 func (l *clippedLayer) ghostNorm(from, to int) (squares float64, ok bool) {
 	if l.reads != nil {
 		return l.reads.norm(l.examples(from, to)), true
@@ -184,9 +201,10 @@ func (l *clippedLayer) ghostNorm(from, to int) (squares float64, ok bool) {
 	return 0, false
 }
 
-// scale applies the clipping factor to the unit whose norm ghostNorm computed. For an embedding, it
-// adds the unit's gradient to sum immediately. For other layers, it collects consecutive units, and
-// addScaled later adds them in one operation.
+// scale applies the clipping factor to examples [from, to), whose gradient norm ghostNorm has
+// computed. For an embedding, it adds the clipped gradient to sum immediately. For other layers, it
+// only scales the output gradients, so that addScaled can later add many consecutive examples in
+// one operation.
 func (l *clippedLayer) scale(sum []float32, from, to int, factor float32) {
 	if l.reads != nil {
 		l.reads.add(l.paramsOf(sum), factor)
@@ -200,7 +218,8 @@ func (l *clippedLayer) scale(sum []float32, from, to int, factor float32) {
 	kernel.Scale(l.all.dout[from*l.width:to*l.width], factor)
 }
 
-// addScaled adds the gradient of the units that scale has collected.
+// addScaled adds the parameter gradient of the examples in l.scaled to sum. Their clipping factors
+// have already been applied.
 func (l *clippedLayer) addScaled(sum []float32) {
 	l.addGradient(sum, l.scaled.From, l.scaled.To)
 	l.scaled = flat.Range{}

@@ -16,11 +16,13 @@ import (
 type embedding struct {
 	shape   []int
 	width   int   // length of the input's last axis
-	columns []int // indices along that axis that hold the ids to look up
-	first   []int // for each of these columns, the first row of its table
-	tables  []int // number of rows in each table
-	dim     int
-	zeros   bool // whether the tables are initialised to zero
+	columns []int // indices along the input's last axis that hold the ids to look up
+	// first holds, for each id column, the index of the row at which its table starts. The tables
+	// are stored consecutively.
+	first  []int
+	tables []int // number of rows in each table
+	dim    int
+	zeros  bool // whether the tables are initialised to zero
 }
 
 func newEmbedding(l LayerSpec, in [][]int) (layer, error) {
@@ -183,7 +185,8 @@ func (e *embedding) markRows(in []float32, rows *rowSet) {
 	}
 }
 
-// forward outputs zeros for an id that is out of range. This happens only at prediction time.
+// forward looks up each id's row, and outputs zeros for an id that is out of range. Such ids occur
+// only at prediction time.
 func (e *embedding) forward(p *pass) {
 	in, out := e.examples(p), p.out
 	for ; len(in) > 0; in = in[e.width:] {

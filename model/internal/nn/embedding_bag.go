@@ -24,7 +24,7 @@ import (
 type embeddingBag struct {
 	shape           []int
 	width           int // length of the input's last axis
-	first           int // offset of the bag along that axis
+	first           int // index of the first id along the input's last axis
 	bagSize         int // number of ids, including padding
 	tableRows       int // number of rows in the table
 	dim             int
@@ -32,7 +32,9 @@ type embeddingBag struct {
 	gain            float32
 	zeros           bool      // whether the table is initialised to zero
 	positionWeights []float32 // weight of each position in the bag
-	minDivisor      float32   // lower bound on the weighted id count used in pooling
+	// Mean and sqrt pooling divide by the weighted number of ids, or by its square root. minDivisor
+	// is a lower bound on that number.
+	minDivisor float32
 }
 
 func newEmbeddingBag(l LayerSpec, in [][]int) (layer, error) {
@@ -107,7 +109,7 @@ func (b *embeddingBag) init(params []float32, rng *rand.Rand) {
 	}
 }
 
-// ids returns the i-th bag of the input.
+// ids returns the i-th list of ids (bag) in the input.
 func (b *embeddingBag) ids(in []float32, i int) []float32 {
 	return in[i*b.width+b.first:][:b.bagSize]
 }

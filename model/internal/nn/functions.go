@@ -6,7 +6,8 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// formulaFuncs holds the elementwise functions that formulas in imported models need.
+// formulaFuncs holds the elementwise functions that the importer needs to express arithmetic in
+// ONNX models.
 var formulaFuncs = map[string]elementwiseFunc{
 	"log":        newElementwiseFunc(math.Log, inverse, operator("Log")),
 	"sqrt":       newElementwiseFunc(math.Sqrt, sqrtSlope, operator("Sqrt")),
@@ -15,8 +16,8 @@ var formulaFuncs = map[string]elementwiseFunc{
 }
 
 // newElementwiseFunc builds an elementwiseFunc from a float64 function (f) and its derivative
-// (slope). A zero gradient stays zero even if the derivative is not finite. This can happen for
-// values that a later layer of kind where does not select.
+// (slope). In the backward pass, a zero gradient stays zero even if the derivative is not finite.
+// That case arises when a later "where" layer discards the value.
 func newElementwiseFunc(
 	f, slope func(float64) float64, export func(*onnx.Graph, string) string,
 ) elementwiseFunc {

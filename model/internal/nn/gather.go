@@ -41,7 +41,8 @@ func isRunWithin(first, count, step, n int) bool {
 	return first >= 0 && first < n && step > -n && step < n && last >= 0 && last < int64(n)
 }
 
-// RunsOf encodes a list of input indices as the [first, count, step] runs of a gather layer.
+// RunsOf compresses a list of input indices into the arithmetic sequences that a gather layer
+// stores. Each sequence has the form [first, count, step].
 func RunsOf(places []int32) (runs [][]int) {
 	for len(places) > 0 {
 		n, step := 1, int32(0)

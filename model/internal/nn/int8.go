@@ -14,8 +14,10 @@ type quantisable interface {
 // int8Layer is the forward pass of a layer with int8 weights. It quantises its input row by row and
 // multiplies in integer arithmetic.
 type int8Layer interface {
-	work(batch int) int                   // temporary float32 values that forward needs
-	intWork(batch int) (bytes, words int) // temporary int8 and int32 values that forward needs
+	// work returns the number of temporary float32 values that the forward pass needs.
+	work(batch int) int
+	// intWork returns the numbers of temporary int8 and int32 values that the forward pass needs.
+	intWork(batch int) (bytes, words int)
 	forward(p *pass)
 }
 
@@ -47,8 +49,9 @@ const maxInt8Depth = 1 << 16
 // int8Matrix is a weight matrix, packed for int8 products.
 type int8Matrix struct {
 	inputs, outputs int
-	parts           [][]int32 // packed blocks of maxInt8Depth inputs; the last may be smaller
-	scales          []float32
+	// parts holds the packed weights, split into blocks of at most maxInt8Depth inputs each.
+	parts  [][]int32
+	scales []float32
 }
 
 func newInt8Matrix(t flat.Int8Tensor, inputs, outputs int) int8Matrix {
@@ -72,12 +75,14 @@ func newInt8Matrix(t flat.Int8Tensor, inputs, outputs int) int8Matrix {
 // stride returns the distance in bytes between quantised input rows.
 func (m *int8Matrix) stride() int { return kernel.Int8Stride(m.inputs) }
 
-// sumsLen returns the length of the sums buffer that multiply needs for the given number of rows.
+// sumsLen returns the number of temporary int32 values that m.multiply needs for the given number
+// of input rows.
 func (m *int8Matrix) sumsLen(rows int) int {
 	if len(m.parts) == 1 {
 		return 0
 	}
-	return (rows + 1) * m.outputs // one extra row holds the products of a single block
+	// The extra row is scratch space for the partial result of one block of weights.
+	return (rows + 1) * m.outputs
 }
 
 // multiply computes out = act(x·W + bias) for the quantised rows x, each of which has its own

@@ -18,9 +18,13 @@ type layer interface {
 	// tensors returns the parameter tensors in order. Their names and offsets are relative to the
 	// layer.
 	tensors() []flat.Tensor
-	flops() int64          // forward operations per example; a multiply-add counts as two
-	scratch(batch int) int // number of float32s that forward saves for backward
-	work(batch int) int    // number of float32s that forward and backward need temporarily
+	flops() int64 // forward operations per example; a multiply-add counts as two
+	// scratch returns the number of float32 values that the forward pass saves for the backward
+	// pass.
+	scratch(batch int) int
+	// work returns the number of temporary float32 values that the forward and backward passes
+	// need.
+	work(batch int) int
 	init(params []float32, rng *rand.Rand)
 	forward(p *pass)
 	backward(p *pass)
@@ -34,7 +38,7 @@ type layer interface {
 type pass struct {
 	n      int         // number of examples
 	params []float32   // the layer's parameters
-	in     [][]float32 // n examples of each input; read only
+	in     [][]float32 // the layer's inputs, each holding n examples; must not be modified
 	out    []float32
 	dout   []float32   // gradient with respect to out; backward may overwrite it
 	din    [][]float32 // gradient with respect to each input; nil if not needed
@@ -45,10 +49,16 @@ type pass struct {
 	// step directly to params.
 	grad []float32
 	// frozen is true if the parameter gradient is not needed, so backward only has to compute din.
-	frozen    bool
-	rate      float32    // learning rate if grad is nil: params -= rate · gradient
-	scratch   []float32  // saved by forward for backward; nil unless train is set
-	rows      *rowSet    // for lookup layers: the table rows that backward wrote to grad
+	frozen bool
+	// rate is the learning rate. It is used only if grad is nil, when the backward pass updates
+	// params directly.
+	rate float32
+	// scratch holds the values that the forward pass saves for the backward pass. It is nil unless
+	// train is true.
+	scratch []float32
+	// For an embedding layer, rows records the table rows whose gradients the backward pass has
+	// written.
+	rows      *rowSet
 	work      []float32  // temporary memory, shared by all layers
 	int8Work  []int8     // temporary int8 memory for quantised layers
 	int32Work []int32    // temporary int32 memory for quantised layers
@@ -67,8 +77,8 @@ func (p *pass) gradTarget(from, to int) (dst []float32, alpha, beta float32) {
 	return p.params[from:to], -p.rate, 1
 }
 
-// biasGrad computes the gradient of the n biases at params[at:] as the column sums of dout, and
-// applies it as gradTarget specifies.
+// biasGrad computes the gradient of the n biases at params[at:] as the column sums of dout. It
+// stores the gradient in p.grad or, if p.grad is nil, applies an SGD step to the biases.
 func (p *pass) biasGrad(at, n int, dout []float32, rows int) {
 	dst, alpha, beta := p.gradTarget(at, at+n)
 	if beta == 0 {
@@ -85,9 +95,9 @@ func (p *pass) beta(i int) float32 {
 	return 0
 }
 
-// writeInputGrad writes factor·d to din[i][at:], or adds it if the gradient is being accumulated.
-// It clears the buffer instead of multiplying it by beta, because multiplying would keep a NaN from
-// an earlier batch.
+// writeInputGrad writes factor·d to the gradient of input i, starting at the given offset. If
+// another layer has already written that gradient, it adds to it. Otherwise it first clears the
+// buffer, because multiplying the old contents by 0 would keep a NaN from an earlier batch.
 func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	din := p.din[i][at:][:len(d)]
 	if !p.accumulate[i] {

@@ -22,12 +22,13 @@ func newTableInt8(ts []flat.Int8Tensor, dim int) tableInt8 {
 	return t
 }
 
-// add adds the dequantised row, multiplied by share, to out.
+// add dequantises the given table row, multiplies it by the last argument and adds the result to
+// out.
 func (t *tableInt8) add(out []float32, row int, share float32) {
 	kernel.AxpyInt8(out, share*t.scales[row], t.rows[row*t.dim:][:t.dim])
 }
 
-// embeddingInt8 is embedding with int8 rows.
+// embeddingInt8 is an embedding layer whose table is quantised to int8.
 type embeddingInt8 struct {
 	*embedding
 	int8s tableInt8
@@ -52,7 +53,7 @@ func (e *embeddingInt8) forward(p *pass) {
 	}
 }
 
-// embeddingBagInt8 is embeddingBag with int8 rows.
+// embeddingBagInt8 is an embeddingBag layer whose table is quantised to int8.
 type embeddingBagInt8 struct {
 	*embeddingBag
 	table tableInt8

@@ -78,7 +78,8 @@ func (m multiply) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return v
 }
 
-// perChannel returns the shape in which one value per channel broadcasts over an example of v.
+// perChannel returns the shape that a vector with one value per channel needs in order to broadcast
+// over v. All axes except the channel axis have length 1.
 func perChannel(v onnx.Value) []int {
 	shape, last := slices.Repeat([]int{1}, len(v.Shape)), len(v.Shape)-1
 	if v.ChannelsFirst {

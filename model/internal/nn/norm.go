@@ -23,13 +23,17 @@ import (
 // clipping.
 type norm struct {
 	shape []int
-	// parts per example, each normalised separately: 1, or one per position in layer norm
-	outer     int
-	rows      int // rows per part; a row has width values, cycling through the channels
-	width     int
-	channels  int
-	groups    int
-	positions int // rows · width / channels
+	// outer is the number of parts of an example that are normalised separately. It is 1 for group
+	// norm, and the number of positions (pixels or time steps) for layer norm.
+	outer int
+	// Each separately normalised part is processed as a matrix of rows × width values. A matrix row
+	// holds all channels of one or more positions.
+	rows     int
+	width    int
+	channels int
+	groups   int
+	// positions is the number of pixels or time steps in each separately normalised part.
+	positions int
 }
 
 func newGroupNorm(l LayerSpec, in [][]int) (layer, error) {
@@ -83,8 +87,8 @@ func (n *norm) scratch(batch int) int {
 	return batch * (flat.NumElements(n.shape) + n.outer*n.groups)
 }
 
-// work returns the size of the temporary buffer. It holds three rows, one separately normalised
-// part of an example, and per-channel sums.
+// work returns the size of the temporary buffer. The buffer holds three scratch rows, the values of
+// one example (or of one position, for layer norm), and per-channel sums.
 func (n *norm) work(int) int { return 3*n.width + n.rows*n.width + 4*n.channels }
 
 // groupSize returns the number of values in one separately normalised part of an example.
@@ -148,7 +152,8 @@ func (n *norm) reduceGroups(v []float32, of func(group int, sum float32) float32
 	}
 }
 
-// scaleAndShift computes out = gain·hat + bias.
+// scaleAndShift multiplies the normalised values (hat) by each channel's gain, adds the channel's
+// bias, and writes the result to out.
 func (n *norm) scaleAndShift(out, hat, params, tiles []float32) {
 	gain, bias := tiles[:n.width], tiles[n.width:][:n.width]
 	tile(gain, params[:n.channels])
@@ -166,7 +171,8 @@ func (n *norm) scaleAndShift(out, hat, params, tiles []float32) {
 func (n *norm) backward(p *pass) {
 	c, size := n.channels, n.groupSize()
 	products := p.work[3*n.width:][:size]
-	totals := p.work[3*n.width+size:][:2*c] // gain and bias gradients, summed over all parts
+	// totals accumulates the gradients of the gain and the bias over the whole batch.
+	totals := p.work[3*n.width+size:][:2*c]
 	sums := p.work[3*n.width+size+2*c:][:2*c]
 	clear(totals)
 	for i := range p.n * n.outer {

@@ -36,8 +36,9 @@ type Optimiser struct {
 	Decay float64 `json:"decay,omitempty" yaml:"decay"`
 }
 
-// optimisers describes each kind of optimiser: the number of state values per parameter, the
-// settings that it accepts besides decay, and its update function.
+// optimisers describes each kind of optimiser: the number of state values that it keeps per
+// parameter, the names of its settings, and its update function. The "decay" setting is not listed,
+// because all optimisers accept it.
 var optimisers = map[string]struct {
 	state int
 	takes string
@@ -65,7 +66,9 @@ func (o Optimiser) Validate() error {
 	for _, f := range []struct {
 		name  string
 		value float64
-		above string // lower bound as shown in errors; 0 is accepted and selects the default
+		// above describes the lower bound in error messages. A value of 0 is always accepted,
+		// because it selects the default.
+		above string
 	}{{"momentum", o.Momentum, "above 0"}, {"beta1", o.Beta1, "above 0"},
 		{"beta2", o.Beta2, "above 0"}, {"epsilon", o.Epsilon, "above 0"},
 		{"decay", o.Decay, "of at least 0"}} {

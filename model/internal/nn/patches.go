@@ -8,7 +8,8 @@ type patchGrid struct {
 	height, width, channels   int
 	firstChannel, numChannels int // range of channels that the kernel reads
 	kernel, stride, padding   int
-	perRow                    int // number of windows that share a row of the matrix product
+	// number of adjacent windows that share one row of the matrix product
+	perRow int
 }
 
 // columnMajorImage is an image, or its gradient, in the layout that the matrix products use: padded
@@ -17,8 +18,10 @@ type patchGrid struct {
 // strided matrix, and a convolution is a single product with the weights. By contrast, im2col would
 // copy every value kernel² times.
 type columnMajorImage struct {
-	data        []float32
-	column, row int // offsets from a pixel to its right and lower neighbours
+	data []float32
+	// column and row are the distances in data from a pixel to the pixel on its right and to the
+	// pixel below it.
+	column, row int
 }
 
 // isPointwise reports whether each window is a single pixel. In that case no column-major copy of
@@ -97,14 +100,15 @@ func (v patchGrid) rows(t columnMajorImage) kernel.Strided {
 		Block: v.block(), Jump: t.column}
 }
 
-// all returns all windows for an output of rows × columns pixels.
+// all returns a view of every kernel window in the image t, for a convolution whose output has rows
+// × columns pixels.
 func (v patchGrid) all(t columnMajorImage, rows, columns int) kernel.Windows {
 	return kernel.Windows{Data: t.data, Lines: rows, Columns: columns, Down: v.stride * t.row,
 		Right: v.stride * t.column, Blocks: v.kernel, Block: v.block(), Jump: t.column}
 }
 
-// values returns the input values that one column of the kernel reads, as a matrix. The matrix has
-// a column for each window, which holds the values from that window.
+// values returns a matrix of the input values under one column of the kernel. Each column of the
+// matrix corresponds to one position of the kernel on the image.
 func (v patchGrid) values(t columnMajorImage, column, columns int) kernel.Strided {
 	return kernel.Strided{Data: t.data[column*t.column:], Row: 1,
 		Column: v.perRow * v.stride * t.column, Block: columns, Jump: v.stride * t.row}

@@ -87,7 +87,7 @@ func (m maxPool) work(int) int {
 // line returns the number of values in one row of the padded image.
 func (m maxPool) line() int { return (m.width + 2*m.padding) * m.channels }
 
-// row returns the geometry of one row of windows.
+// row returns the dimensions that the pooling kernel needs to compute one output row.
 func (m maxPool) row() kernel.Pool {
 	return kernel.Pool{Columns: m.columns, Channels: m.channels, Kernel: m.kernel,
 		Step: m.stride * m.channels, Width: m.line()}
@@ -115,7 +115,8 @@ func (m maxPool) padded(p *pass, image int) []float32 {
 		return in
 	}
 	padded := p.work[:m.work(1)/2]
-	if image == 0 { // later images reuse the padding
+	// All images of the batch use the same buffer, so fill in the padding only for the first one.
+	if image == 0 {
 		for i := range m.line() {
 			padded[i] = float32(math.Inf(-1))
 		}

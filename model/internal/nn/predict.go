@@ -13,10 +13,14 @@ import (
 // the garbage collector may free when they are idle.
 type Predictor struct {
 	network *Network
-	params  [][]float32               // parameters per node; nil for nodes that compute in int8
-	steps   []forwarder               // per node: its layer, or the layer's int8 version
-	cached  atomic.Pointer[workspace] // primary workspace; nil while in use
-	pool    sync.Pool                 // additional *workspace values for concurrent calls
+	params  [][]float32 // each layer's parameters; nil for layers that compute in int8
+	// steps holds the implementation that runs each layer, which is the int8 version if the layer
+	// is quantised.
+	steps []forwarder
+	// cached holds the buffers that sequential predictions reuse. It is nil while a prediction is
+	// using them.
+	cached atomic.Pointer[workspace]
+	pool   sync.Pool // additional *workspace values for concurrent calls
 }
 
 // Limits on the number of examples that a Predictor handles at once. A batch should fit in one
@@ -128,7 +132,9 @@ func (c winogradConv) forward(p *pass) {
 type workspace struct {
 	batch  int
 	passes []pass
-	input  []*[]float32 // layer inputs that read the network's input; Predict sets them to x
+	// input points to the input slices of the layers that read the network's input. Predict sets
+	// these slices to the caller's data.
+	input []*[]float32
 }
 
 func (n *Network) predictBatch() int {
