@@ -126,7 +126,9 @@ func printError(errs io.Writer, err error) int {
 	switch {
 	case errors.Is(err, cli.ErrSilent):
 		return exitFail
-	case errors.As(err, &exposed): // checked first, because no other hint would help
+	// A secret file is accessible to other users. This case comes before the other hints, because
+	// none of them would help until the permissions are fixed.
+	case errors.As(err, &exposed):
 		hint = exposed.Cure()
 	case errors.As(err, &wrong):
 		code, hint = exitUsage, wrong.Hint

@@ -11,9 +11,9 @@ import (
 	"choir.example/internal/present/names"
 )
 
-// resolveNames replaces the display names that users type with choir's internal identifiers. It
-// applies to all flags and arguments that have the struct tag "identifier". With
-// identifier:"or-file", it skips values that look like paths.
+// resolveNames converts the names that users type, which may be in any script, to choir's internal
+// ASCII identifiers. It applies to all flags and arguments that have the struct tag "identifier".
+// With identifier:"or-file", it skips values that look like paths.
 func resolveNames(k *kong.Context) {
 	values := slices.Clone(k.Selected().Positional)
 	for _, flag := range k.Flags() {

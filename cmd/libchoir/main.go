@@ -85,7 +85,8 @@ func callGuarded(texts args, f func([]string) (string, error)) (_ string, err er
 	return f(copies)
 }
 
-// call is callWithResult for a function that has no result.
+// call calls f with Go copies of the C strings, for a function f that returns only an error. It
+// stores any error message in *out and returns the matching result code.
 func call(out **C.char, texts args, f func([]string) error) C.choir_result {
 	return callWithResult(out, texts, func(s []string) (string, error) { return "", f(s) })
 }
@@ -114,7 +115,9 @@ func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_
 //export choir_close
 func choir_close(node C.choir_node, out **C.char) C.choir_result {
 	n := nodeByHandle(node)
-	if n != nil { // never delete an unknown handle: another thread may be about to store it
+	// Delete the handle only if it is known. Another thread may be opening a node under an unknown
+	// handle, and deleting that handle could remove the new node.
+	if n != nil {
 		defer nodes.Delete(node)
 	}
 	return call(out, nil, func([]string) error { return n.Close() })

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	dialTimeout  = 3 * time.Second  // to connect to a coordinator, including the TLS handshake
-	replyTimeout = 10 * time.Second // for the whole request and response
+	dialTimeout  = 3 * time.Second  // time limit for connecting to a coordinator, including TLS
+	replyTimeout = 10 * time.Second // time limit for a whole request and its response
 
 	maxPageBytes = 16 << 20 // maximum size of a page
 )
@@ -42,9 +42,11 @@ type Proxy struct {
 	secret     string
 	session    string
 
-	mu         sync.Mutex // guards the fields below
-	addresses  []string   // of the coordinators; the last one to respond comes first
-	secretUsed bool       // true once a browser has used the secret
+	mu sync.Mutex // guards the fields below
+	// addresses lists the coordinators' addresses. The coordinator that responded most recently
+	// comes first.
+	addresses  []string
+	secretUsed bool // true once a browser has used the secret
 }
 
 // New returns a proxy to the coordinators of a federation.
@@ -194,13 +196,17 @@ const contentPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; bas
 // code, its content type and its refresh interval.
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request) {
 	page := r.URL.RequestURI()
-	if !strings.HasPrefix(page, "/") { // without "/", page would extend the URL's host name
+	// The path is appended to the coordinator's address to form a URL. Without a leading "/", it
+	// would become part of the host name.
+	if !strings.HasPrefix(page, "/") {
 		http.Error(w, "invalid page path", http.StatusBadRequest)
 		return
 	}
 	reply, err := p.fetch(r.Context(), page)
 	if err != nil {
-		w.Header().Set("Refresh", "3") // retry, because the coordinators may be restarting
+		// Make the browser reload the page after 3 seconds, because the coordinators may just be
+		// restarting.
+		w.Header().Set("Refresh", "3")
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
 	}

@@ -88,8 +88,8 @@ func Read(path string) (File, error) {
 			setting.Errorf("officer", " is %.40q; expected required or optional", f.Officer))
 	}
 	c := f.Config()
-	// The federation's name and its Raft voters are stored in the coordinator's directory, so
-	// validate the configuration with placeholders for them.
+	// Validation requires the federation's name and the list of Raft voters. The real values are
+	// stored in the coordinator's directory, so use placeholders here.
 	c.Cluster, c.Voters = cmp.Or(c.Cluster, "unknown"), []coordinator.Voter{{Name: c.Name}}
 	return f, daemon.LocateError(path, f, cmp.Or(f.LogKeys.Check(), f.UnsealKeys.Check(),
 		c.Validate()))

@@ -36,7 +36,8 @@ type UnsealKeys struct {
 // stored next to them.
 var DefaultUnseal = UnsealKeys{Unseal: string(seal.UnsealFile)}
 
-// defaultCredential is the name of the credential in deploy/systemd.
+// defaultCredential is the default name of the systemd credential that decrypts the keys. The unit
+// files in deploy/systemd use this name.
 const defaultCredential = "choir-unseal"
 
 // Check returns a setting.Error for the first key that has an invalid value.
@@ -143,7 +144,8 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	}
 	mode := seal.UnsealMode(k.keys.Unseal)
 	if !fresh && (sealedBy == seal.UnsealPassphrase) != (mode == seal.UnsealPassphrase) {
-		// Report the mismatch before prompting for a secret.
+		// The keys were encrypted with a passphrase but the configuration does not use one, or the
+		// reverse. Report this now, rather than prompt for a secret that cannot work.
 		return nil, resealHint(fmt.Errorf("open keys in %s: the keys were encrypted with \"unseal: "+
 			"%s\", but the configuration has \"unseal: %s\": %w", dir, sealedBy, mode, seal.ErrUnseal))
 	}
@@ -153,7 +155,9 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 	}
 	if mode == seal.UnsealPassphrase {
 		k.notify("decrypting the keys with the passphrase; this takes a moment and 128 MiB of memory")
-		defer debug.FreeOSMemory() // releases the memory that scrypt used
+		// Deriving the key from the passphrase (scrypt) uses a lot of memory. Return it to the
+		// operating system afterwards.
+		defer debug.FreeOSMemory()
 	}
 	box, err := unseal.Open(dir, rand.Reader)
 	if err != nil {

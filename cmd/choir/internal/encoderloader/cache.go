@@ -93,10 +93,11 @@ func fingerprint(folder string) string {
 			fmt.Fprintln(h, path, info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	program, _ := os.Executable() // on error, hash only the directory
+	// If the executable's path is unknown, only the files in the encoder's directory are hashed.
+	program, _ := os.Executable()
 	add(program)
 	for _, pattern := range []string{"*.json", "*/*.json", "*.safetensors", "vocab.txt"} {
-		names, _ := fs.Glob(os.DirFS(folder), pattern) // the patterns are valid
+		names, _ := fs.Glob(os.DirFS(folder), pattern) // Glob fails only for a malformed pattern.
 		for _, name := range names {
 			add(filepath.Join(folder, name))
 		}

@@ -52,7 +52,8 @@ func (f Files) Put(
 	return truncated, ctx.Err()
 }
 
-// Encoded is like Put but returns encoded copies and leaves rows unchanged.
+// Encoded returns copies of the rows in which texts are replaced by their embedding vectors, and
+// the number of texts that were truncated. Unlike Put, it does not modify its argument.
 func (f Files) Encoded(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
 ) (_ []schemas.Row, truncated int, err error) {

@@ -19,13 +19,15 @@ import (
 
 // source is the location of an encoder: a local directory or a model on the hub.
 type source struct {
-	name   string // omits the local path, because the schema is sent to other machines
+	// name is the encoder's name as it is stored in the schema. It omits any local path, because
+	// the schema is sent to other machines.
+	name   string
 	folder string // empty for a model on the hub
 }
 
-// locate interprets the value of a column's encoder key. The value refers to a directory if that
-// directory exists or if the value is not a valid hub model name. Otherwise it refers to a model on
-// the hub.
+// locate determines where the encoder that a schema column names is stored. The name refers to a
+// local directory if that directory exists, or if it is not a valid name for a model on the model
+// hub. Otherwise it refers to a model on the hub.
 func locate(name, dir string) source {
 	folder := filepath.FromSlash(name)
 	if !filepath.IsAbs(folder) {
@@ -118,27 +120,30 @@ func withHint(err error) error {
 		", and sentence-transformers directories with the same architectures")
 }
 
-// RelativeTo adjusts the value of an encoder key (name) for a schema that moves to another
-// directory. A path that is relative to the old directory (dir) becomes relative to the new
-// directory (to). Hub model names are returned unchanged.
+// RelativeTo returns the encoder name to write in a schema that is moved to another directory. If
+// the name is a path relative to the old directory (dir), it becomes relative to the new directory
+// (to). The name of a model on the model hub is returned unchanged.
 func RelativeTo(to, name, dir string) string {
 	folder := locate(name, dir).folder
 	if name == "" || folder == "" {
 		return name
 	}
 	if hub.FullName(name) != "" && name == path.Base(name) && !cli.Exists(folder) {
-		return name // a hub name that lacks its OWNER/ prefix; source.read suggests the full name
+		// The name is not a directory, but a known hub model without its OWNER/ prefix. Leave it
+		// unchanged, so that the error from loading the encoder can suggest the full name.
+		return name
 	}
 	if locate(name, to).folder == folder && !filepath.IsAbs(name) {
 		return name
 	}
-	abs, _ := filepath.Abs(to) // on error, Rel fails below
+	abs, _ := filepath.Abs(to) // If Abs fails, Rel fails too, and that error is handled below.
 	rel, err := filepath.Rel(abs, folder)
 	if err != nil {
 		return folder
 	}
 	if filepath.IsLocal(rel) {
-		rel = "./" + rel // distinguishes the path from a hub model name
+		// Without the "./", the path could be mistaken for the name of a model on the model hub.
+		rel = "./" + rel
 	}
 	return filepath.ToSlash(rel)
 }

@@ -39,7 +39,8 @@ func (f Flags) Source() *Source {
 // Read reads the experiment and applies the overrides.
 func (f Flags) Read() (simulate.Experiment, error) { return f.Source().Read() }
 
-// Explain calls Source.Explain for the selected experiment.
+// Explain annotates an error about the selected experiment with the flag or file line that caused
+// it.
 func (f Flags) Explain(err error) error { return f.Source().Explain(err) }
 
 // Source is a built-in experiment or an experiment file, with overrides from the command line.
@@ -59,8 +60,9 @@ func (c Override) key() string {
 	return strings.TrimSpace(key)
 }
 
-// omits reports whether the override leaves the setting at path unspecified. The override must
-// apply to that setting or to a section that contains it.
+// omits reports whether the override is a --set flag that changes a whole section without
+// mentioning the setting at path. The caller must have checked that the override applies to that
+// setting or to a section that contains it.
 func (c Override) omits(path string) bool {
 	_, value, _ := strings.Cut(c.Text, "=")
 	return c.Flag == "--set" && c.key() != path &&
@@ -83,7 +85,9 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 			x = e.withoutSettings(x)
 		}
 		if e.overrides("data.path") {
-			x.Data = x.Data.At("") // drop the synthetic data settings, as a file is given
+			// The command line names a data file, so drop the built-in experiment's settings for
+			// generating synthetic data.
+			x.Data = x.Data.At("")
 		}
 	} else if x, err = ReadFile(e.name); err != nil {
 		return x, err
@@ -111,7 +115,8 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 func (e *Source) overridesData() bool {
 	var x simulate.Experiment
 	for _, c := range e.Overrides {
-		_ = yamlfile.Set(c.Flag, c.Text, &x) // Source.Read reports any error later
+		// An invalid override is ignored here. Source.Read reports it later.
+		_ = yamlfile.Set(c.Flag, c.Text, &x)
 	}
 	return x.Data.AreRows()
 }
@@ -208,8 +213,8 @@ func UnknownName(name string) error {
 	return usererr.WithHint(fmt.Errorf("unknown experiment %.60q", name), suggest(name))
 }
 
-// suggest is like usererr.Suggest but does not list the built-in experiments, because there are too
-// many.
+// suggest returns the hint for an unknown experiment name. The hint gives the closest built-in name
+// or, if none is close, the command that lists them. There are too many names to list in the hint.
 func suggest(name string) string {
 	if best := nearest.Word(name, BuiltinNames()); best != "" {
 		return usererr.DidYouMean(best)

@@ -7,19 +7,24 @@ import (
 
 var rowsFlag = regexp.MustCompile(`--([a-z-]+) `)
 
-// withSetFlags rewrites the flags of rowsfile.Flags in text as the equivalent --set flags.
+// withSetFlags adapts a message for choir simulate. It replaces each format option flag in the
+// text, such as --separator, with the equivalent --set flag, such as --set data.read.separator=.
 func withSetFlags(text string) string {
 	return replaceFlags(text, "data.read.", func(key string) string { return "--set " + key + "=" })
 }
 
-// WithJobKeys rewrites the flags of rowsfile.Flags in text as the equivalent keys of a job file.
+// WithJobKeys adapts a message for users of job files. It replaces each format option flag in the
+// text, such as --separator, with the equivalent key, such as read.separator.
 func WithJobKeys(text string) string {
 	return replaceFlags(text, "read.", func(key string) string { return key + ": " })
 }
 
-// replaceFlags rewrites each flag in text as an assignment to the key of the same name in section.
+// replaceFlags replaces each command-line flag in a message with the configuration key of the same
+// name in the given section. The assign function formats the text that precedes the key's value.
 func replaceFlags(text, section string, assign func(key string) string) string {
-	text = strings.ReplaceAll(text, "--as-is", "--as-is true") // the only flag without a value
+	// --as-is is the only one of these flags that takes no value, but its configuration key needs
+	// one.
+	text = strings.ReplaceAll(text, "--as-is", "--as-is true")
 	return rowsFlag.ReplaceAllStringFunc(text, func(flag string) string {
 		return assign(section + strings.ReplaceAll(strings.Trim(flag, "- "), "-", "_"))
 	})

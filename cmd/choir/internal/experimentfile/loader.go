@@ -21,8 +21,10 @@ type Loader struct {
 	dataset.Loader
 
 	// mu guards the fields below. It also ensures that only one progress meter is shown at a time.
-	mu    sync.Mutex
-	files encoderloader.Files // encoders of all schemas read so far; they cache their vectors
+	mu sync.Mutex
+	// files holds the text encoders of all schemas read so far. Each encoder caches the vectors
+	// that it has computed.
+	files encoderloader.Files
 	last  *schemas.Schema
 }
 

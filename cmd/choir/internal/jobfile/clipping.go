@@ -11,15 +11,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// calibratesByDefault reports whether the job uses calibrated clipping by default, that is, without
-// its file setting privacy.clipping.
+// calibratesByDefault reports whether the job uses calibrated gradient clipping only because that
+// is the default, and not because the job file sets privacy.clipping.
 func (s *source) calibratesByDefault() bool {
 	return s.file.Privacy.Clipping == "" && mechanism.Calibrates(s.file.Privacy)
 }
 
-// negotiateClipping falls back to plain clipping if the federation does not support calibrated
-// clipping, and prints the effect on the model. If the job file asks for calibrated clipping
-// explicitly, the job keeps it, and a note explains that older versions cannot participate.
+// negotiateClipping handles a federation that is too old for calibrated clipping, which avoids the
+// bias that gradient clipping adds to predictions. By default, the job falls back to plain
+// clipping, and a note explains the effect on the model. If the job file asks for calibrated
+// clipping explicitly, the job keeps it, and a note explains that older versions of choir cannot
+// participate.
 func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !mechanism.Calibrates(s.file.Privacy) {
 		return nil
@@ -41,8 +43,9 @@ func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stder
 	return err
 }
 
-// keepClipping keeps plain clipping if the existing job uses it, because updating a job must not
-// change its privacy settings.
+// keepClipping is called when a job file updates an existing job (present). If that job uses plain
+// gradient clipping, keepClipping prevents the default, calibrated clipping, from replacing it.
+// Updating a job must not change its privacy settings.
 func (s *Submission) keepClipping(present *choirv1.JobSpec) error {
 	if !s.calibratesByDefault() {
 		return nil

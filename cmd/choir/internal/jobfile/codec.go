@@ -12,8 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// withDefaultCodec returns the job's specification with the adaptive codec enabled by default. ok
-// is false if that default does not apply to the job or conflicts with another setting.
+// withDefaultCodec returns the job's specification with the default compression of updates, the
+// adaptive codec, turned on. ok is false if that default does not apply to the job or conflicts
+// with another setting.
 func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	named := s.file.Protocol
 	if !s.codecMayBeDefault || s.setsCompression() || named > 0 && !protocol.UpdateCodec.In(named) {
@@ -30,26 +31,31 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 
 func (s *source) setsCompression() bool { return s.file.SetsCompression() }
 
-// protectRunningStats exempts the running statistics of an external model, such as those of batch
-// normalisation, from the codec's coarse quantisation. It reports whether that is possible.
+// protectRunningStats changes the settings so that compression does not coarsely quantise an
+// external model's running statistics, such as the means and variances of batch normalisation. It
+// reports whether that is possible.
 func (s *source) protectRunningStats(coded *fedavg.Settings) bool {
 	if s.external != nil {
 		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())
 	}
-	// There is no model file that shows which parameters are running statistics. A job that starts
-	// from an external model's release can get this information only from the release's settings.
+	// The job has no external model file, which would show which parameters are running statistics.
+	// That matters only if the job starts from a release of an external model. In that case, the
+	// release's settings must already use the codec, or the running statistics must already be
+	// listed.
 	return s.start == nil || !s.start.Architecture.IsExternal() || job.HasCodec(s.start) ||
 		len(coded.Running) > 0
 }
 
-// negotiateCodec disables the default codec if a node or a coordinator is too old to support it.
+// negotiateCodec turns off the default compression of updates (the adaptive codec) if a node or a
+// coordinator is too old to support it.
 func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr io.Writer) error {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || !job.HasCodec(settings) || s.setsCompression() {
 		return err
 	}
 	why, err := s.outdatedReason(ctx, to, protocol.UpdateCodec)
-	// negotiateProtocol will print the reason
+	// If the job uses the default training settings, negotiateProtocol runs later and prints the
+	// same reason. Avoid printing it twice.
 	reportedLater := why != "" && s.file.HasDefaultSettings()
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
@@ -66,7 +72,8 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 	return err
 }
 
-// keepCodec keeps the existing job's codec setting, unless the new job file sets compression.
+// keepCodec is called when a job file updates an existing job (present). It keeps that job's choice
+// of whether to compress updates with the adaptive codec, unless the file sets compression.
 func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	settings, err := jobspec.Settings(present)
 	if err != nil || s.setsCompression() {

@@ -52,7 +52,8 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	return nil
 }
 
-// rowsOfSet parses a data set that readSet has already validated. It returns nil for an empty set.
+// rowsOfSet parses the rows of an encoded public data set, which must already have been validated.
+// It returns nil if the data set is empty.
 func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
 	how := readers.CSV{Numbers: dialects.NumbersPoint, Unlabelled: true, AsIs: true}
 	_, _ = how.Read(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {

@@ -47,8 +47,9 @@ func (s *source) readExternal(j *job.Description, stderr io.Writer) ([]byte, err
 	return m.Encode()
 }
 
-// decideImport enables variants for an external model if choir can run the model natively.
-// Otherwise it prints the reason.
+// decideImport decides whether the releases of an external model get variants, such as int8. They
+// do if choir can run the model itself, without the trainer. Otherwise decideImport prints the
+// reason.
 func (s *source) decideImport(
 	j *job.Description, m model.Model, view *schemas.Schema, stderr io.Writer,
 ) {

@@ -11,9 +11,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// negotiateHistograms disables the default of coarse histograms if a node or a coordinator is too
-// old to support them. If the job file asks for them explicitly, the job keeps them, and a note
-// explains that older versions cannot participate.
+// negotiateHistograms handles a node or coordinator that is too old for coarse histograms, which
+// make the updates of tree models smaller. By default, the job falls back to exact histograms. If
+// the job file asks for coarse histograms explicitly, the job keeps them, and a note explains that
+// older versions of choir cannot participate.
 func (s *Submission) negotiateHistograms(
 	ctx context.Context, to Federation, stderr io.Writer,
 ) error {
@@ -42,11 +43,13 @@ func isCoarse(spec *choirv1.JobSpec) bool {
 	return err == nil && settings.Compression.Histograms == family.CoarseHistograms
 }
 
-// keepHistograms keeps the existing job's histogram setting, unless the new job file sets another
-// value or disables the codec.
+// keepHistograms is called when a job file updates an existing job (present). It keeps that job's
+// choice between exact and coarse histograms for tree models, unless the file sets another value or
+// disables the adaptive codec.
 func (s *Submission) keepHistograms(present *choirv1.JobSpec) {
 	s.coarseMayBeDefault = isCoarse(present)
-	// Set the value explicitly, so that it is kept even if the job does not use the codec.
+	// Coarse histograms are the default only for jobs with the adaptive codec. Set them explicitly,
+	// so that the job keeps them even if it does not use that codec.
 	if s.coarseMayBeDefault && isCoarse(s.Spec) && !s.setsCompression() {
 		s.file.Compression.Histograms = family.CoarseHistograms
 	}

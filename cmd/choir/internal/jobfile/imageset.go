@@ -15,9 +15,9 @@ import (
 	"choir.example/internal/job/jobspec"
 )
 
-// readImageSet is like readSet for images. The images are resized to the schema's size. They are
-// stored as PNG if the set fits within limit bytes, and otherwise as JPEG of the highest quality
-// that fits.
+// readImageSet reads a public data set of images, and converts it to CSV for the coordinators. The
+// images are resized to the schema's size. They are stored as PNG if the data set then fits within
+// limit bytes, and otherwise as JPEG of the highest quality that fits.
 func readImageSet(
 	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, limit int,
 ) ([]byte, error) {

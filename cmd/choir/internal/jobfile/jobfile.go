@@ -86,17 +86,23 @@ type source struct {
 	external *model.External // nil unless the job file names an external model file
 	// imported is true if choir can run the external model natively. The job's releases then have
 	// variants.
-	imported           bool
-	codecMayBeDefault  bool // the codec may be enabled by default
-	coarseMayBeDefault bool // coarse histograms may be enabled by default
-	hadCodec           bool // the file updates a job that uses the codec
+	imported bool
+	// codecMayBeDefault is true if the adaptive codec, which compresses updates, may be turned on
+	// without the job file asking for it.
+	codecMayBeDefault bool
+	// coarseMayBeDefault is true if a tree model may use coarse histograms without the job file
+	// asking for them.
+	coarseMayBeDefault bool
+	// hadCodec is true if the file updates an existing job that already uses the adaptive codec.
+	hadCodec bool
 }
 
 // Read reads a job file or an experiment file, and the files that it refers to. Paths in the file
-// are relative to the file's directory. Paths in the given argument take precedence over them. Read
-// prints notes to stderr.
+// are relative to the file's directory. A path that is set in the Overrides replaces the file's
+// path. Read prints notes to stderr.
 //
-// The job gets the defaults of an up-to-date federation. Negotiate adapts them to an older one.
+// The job gets the default settings for a federation that runs the current version of choir. Call
+// Negotiate to adapt them to a federation with older versions.
 func Read(path string, given Overrides, stderr io.Writer) (*Submission, error) {
 	return ReadContext(context.Background(), path, given, stderr)
 }
@@ -174,7 +180,8 @@ func newSubmission(
 		fmt.Fprintf(stderr, "%s: with %s, the job runs %d round instead of %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
-	view, _ := jobspec.View(&j.Settings, s.schema) // resolve has already reported any error
+	// View cannot fail here, because the call to resolve above would have returned the same error.
+	view, _ := jobspec.View(&j.Settings, s.schema)
 	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		fmt.Fprintf(stderr, "%s: %s\n", path, note)
 	}

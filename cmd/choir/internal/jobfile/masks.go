@@ -33,7 +33,9 @@ func (s *Submission) couldBeMasked() bool {
 		return false
 	}
 	masked := s.source
-	masked.file.Privacy = settings.Privacy // reuse the noise that is already calibrated
+	// Copy the resolved privacy settings, so that the noise level does not have to be calibrated
+	// again.
+	masked.file.Privacy = settings.Privacy
 	masked.file.Privacy.Updates = fedavg.UpdatesMasked
 	_, err = masked.resolve()
 	return err == nil

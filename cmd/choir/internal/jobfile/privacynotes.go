@@ -22,7 +22,8 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if err != nil {
 		return ""
 	}
-	// If the request fails, assume the minimum cohort.
+	// This request is made only to get the number of nodes in the federation. If it fails, the
+	// job's minimum cohort is used instead.
 	fleet, _ := to.NodesBelowProtocol(ctx, protocol.CalibratedClipping.Version())
 	nodes := cmp.Or(s.Spec.Goal, max(fleet.GetNodes(), s.Spec.MinimumCohort))
 	runs, rounds := j.Declared.Runs(s.Spec)

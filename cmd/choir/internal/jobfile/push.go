@@ -36,7 +36,9 @@ type Pushed struct {
 	WantsStudent bool
 	Stderr       io.Writer // receives notes about the distillation rows
 
-	olderProtocol bool // the coordinators use a protocol before version 4; see NegotiateGates
+	// olderProtocol is true if the coordinators do not support protocol version 4. NegotiateGates
+	// sets it.
+	olderProtocol bool
 }
 
 // maxSetBytes returns the maximum total size of the validation and public data sets in bytes.
@@ -59,7 +61,9 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
 	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.olderProtocol)
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
-	masks := "" // hashed into the job name, so that a masked retry of a push is a new job
+	// The secure aggregation settings are hashed into the job name. Pushing the same model again
+	// with secure aggregation therefore creates a new job.
+	masks := ""
 	if m := p.Masks; m.On {
 		j.Privacy.Updates, j.Privacy.HideAmong = mechanism.Masked, m.HideAmong
 		j.Privacy.Colluders = cmp.Or(mechanism.Colluders(m.Colluders), mechanism.NoColluders)

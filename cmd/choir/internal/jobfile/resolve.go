@@ -22,7 +22,8 @@ import (
 // version.
 func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(protocol.Current) }
 
-// resolveFor is like resolve but uses the defaults of the given protocol version.
+// resolveFor returns the validated job specification, with the defaults of the given protocol
+// version.
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	named := s.file.Protocol
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
@@ -50,12 +51,16 @@ func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	spec.Imported = s.imported
-	if n := requiredProtocol(spec); n > protocol.Oldest { // exclude nodes too old to read the job
+	// Record the protocol version that the job needs, so that nodes that are too old to read the
+	// job are excluded from it.
+	if n := requiredProtocol(spec); n > protocol.Oldest {
 		spec.Protocol = max(spec.Protocol, n)
 	}
 	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
 		if settingErr := (*setting.Error)(nil); errors.As(err, &settingErr) {
-			err = settingErr // drop the job name from the message
+			// Return only the inner error about the setting, without the job name that the outer
+			// error adds.
+			err = settingErr
 		}
 		return nil, yamlfile.Locate(s.path, err)
 	}
@@ -107,7 +112,9 @@ func (s *Submission) Negotiate(ctx context.Context, to Federation, stderr io.Wri
 	if err := s.negotiateGates(ctx, to, stderr); err != nil {
 		return err
 	}
-	if version > 0 { // pin the version, in case a newer release is published concurrently
+	// The job has inherited its settings from one specific release. Make it start from that
+	// version, even if a newer release is published in the meantime.
+	if version > 0 {
 		s.Spec.Start.Version = version
 	}
 	return nil
@@ -128,7 +135,10 @@ func (s *Submission) inheritSettings(ctx context.Context, from Federation) (uint
 			"upgrade all coordinators")
 	}
 	if err != nil || len(rel.GetAlgorithm()) == 0 {
-		return 0, err // no settings: the coordinator is too old, or will reject the start release
+		// The request failed, or it returned no settings to inherit. Settings are missing if the
+		// coordinator is too old to send them, or if the job cannot start from this release. In the
+		// second case, the coordinator rejects the job when it is submitted.
+		return 0, err
 	}
 	s.start, err = jobspec.Settings(&choirv1.JobSpec{Name: rel.Job, Algorithm: rel.Algorithm})
 	if err != nil {
@@ -164,8 +174,9 @@ func (s *Submission) negotiateProtocol(ctx context.Context, to Federation, stder
 	return nil
 }
 
-// negotiatePersonal disables the default of personal models if the coordinators are too old to
-// support them. Older nodes need no fallback: they serve the federated model.
+// negotiatePersonal handles coordinators that are too old to support personal models. It turns off
+// personal models if the job has them only by default. Older nodes need no such fallback, because
+// they simply serve the federated model.
 func (s *Submission) negotiatePersonal(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.Personalise || s.file.Personalise != nil {
 		return nil

@@ -66,8 +66,9 @@ func (s *Submission) Submit(
 	return nil
 }
 
-// Replace submits the job as an update of an existing job (present). The renew and narrow arguments
-// set the RenewStatistics and Narrow fields of choirv1.SubmitJobRequest.
+// Replace submits the job as an update of an existing job (present). If renew is true, the job
+// terms of a masked job may allow statistics to be collected again. If narrow is true, the new
+// schema may drop columns or values, or narrow their ranges.
 func (s *Submission) Replace(
 	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, renew, narrow bool,
 	stderr io.Writer,

@@ -10,8 +10,9 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// negotiateZone removes the time zone from the schema if nodes or coordinators are too old to
-// support time zones. Drafted schemas include a zone even if the user did not ask for one.
+// negotiateZone removes the time zone from the job's schema if nodes or coordinators are too old to
+// support time zones. This fallback is needed because schema inference adds a time zone even if the
+// user did not ask for one.
 func (s *Submission) negotiateZone(ctx context.Context, to Federation, stderr io.Writer) error {
 	if s.schema == nil || s.schema.Zone() == "" {
 		return nil
@@ -49,8 +50,8 @@ const (
 		"upgrade or revoke them"
 )
 
-// unsupportedJobReason is like unsupportedReason, but also suggests running the job without the
-// older nodes.
+// unsupportedJobReason returns the reason why the job cannot use a protocol feature, or "" if it
+// can. The text suggests upgrading older nodes, or running the job without them.
 func (s *Submission) unsupportedJobReason(
 	ctx context.Context, to Federation, f protocol.Feature, lack string,
 ) (string, error) {

@@ -46,7 +46,9 @@ func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 		return jobspec.Job{}, false
 	}
 	coded := s.source
-	coded.file.Privacy = settings.Privacy // reuse the noise that is already calibrated
+	// Copy the resolved privacy settings, so that the noise level does not have to be calibrated
+	// again.
+	coded.file.Privacy = settings.Privacy
 	coded.file.Compression.Codec = fedavg.CodecAdaptive
 	spec, err := coded.resolve()
 	if err != nil {

@@ -13,13 +13,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// NegotiateUpdate is like Negotiate for a file that updates an existing job. The job should keep
-// the defaults that it was submitted with, so NegotiateUpdate tries the defaults of each protocol
-// version and uses those that change the fewest settings.
+// NegotiateUpdate adapts the defaults of a job file that updates an existing job (present). The job
+// should keep the defaults that it was submitted with. NegotiateUpdate therefore tries the defaults
+// of each protocol version, and uses those that change the fewest settings.
 func (s *Submission) NegotiateUpdate(
 	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
 ) (err error) {
-	if s.Spec.Start != nil { // the start release may be deleted, so use the existing job's settings
+	// The release that the job started from may have been deleted since then. Inherit the settings
+	// from the existing job instead of that release.
+	if s.Spec.Start != nil {
 		if s.start, err = jobspec.Settings(present); err != nil {
 			return err
 		}
@@ -43,12 +45,15 @@ func (s *Submission) NegotiateUpdate(
 	}
 	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
 	minChanges := -1
-	untuned := protocol.TunedDefaults.Version() - 1 // all earlier versions have the same defaults
+	// All protocol versions before TunedDefaults have the same defaults, so it is enough to try the
+	// last of them.
+	untuned := protocol.TunedDefaults.Version() - 1
 	for version := uint32(protocol.Current); version >= untuned; version-- {
 		spec, err := s.resolveFor(version)
 		if err != nil && minChanges < 0 {
 			return err
-		} else if err != nil { // the file is invalid with this version's defaults
+		} else if err != nil {
+			// Skip an older protocol version if the job file is invalid with its defaults.
 			continue
 		}
 		changes, err := job.SettingsChanges(present, spec)

@@ -7,9 +7,9 @@ import (
 	"choir.example/internal/job/protect"
 )
 
-// checkWindow validates a job that sets the window key. It checks two requirements that are not
-// visible in the JobSpec: the table must have a key column, and a recurring job may need public
-// validation rows.
+// checkWindow validates a private job that reads only recent days (the window key). It checks two
+// requirements that cannot be checked from the JobSpec alone: the table must have a key column, and
+// a recurring job may need public validation rows.
 func (s *Submission) checkWindow() error {
 	if s.file.Window == "" {
 		return nil
@@ -26,8 +26,8 @@ func (s *Submission) checkWindow() error {
 	return jobspec.Declare(s.Spec).CheckJudged(s.Spec, s.file.Validation != "")
 }
 
-// WindowNote returns an explanation of the job's window for the operator. It returns "" if the job
-// has no window.
+// WindowNote returns a note for the operator about a private job that reads only recent days (the
+// window key). It returns "" if the job has no window.
 func (s *Submission) WindowNote() string {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || settings.Privacy.Window == 0 {

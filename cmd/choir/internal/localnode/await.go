@@ -24,7 +24,9 @@ func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 		return err == nil && folder.Started()
 	})
 	if file, _ := n.ReadConfig(); !folder.Started() && cli.Exists(file.Dir) {
-		return nil // choir up is not used here; this machine has its own node
+		// choir up has never run in this directory, but the machine has a node of its own. The
+		// command can use that node, so there is no error.
+		return nil
 	}
 	return err
 }

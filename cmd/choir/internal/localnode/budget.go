@@ -58,8 +58,9 @@ type ClaimFlags struct {
 // Given reports whether any of the flags is set.
 func (c ClaimFlags) Given() bool { return c != ClaimFlags{} }
 
-// Claim validates the flags and returns the claim that they describe. It reads the final ledger if
-// --final-ledger is set.
+// Claim validates the flags and converts them to a node.Claim, which is a request to take over the
+// privacy budget of the restored rows. If --final-ledger is set, it reads the old node's privacy
+// ledger from that file.
 func (c ClaimFlags) Claim() (claim node.Claim, err error) {
 	if c.From != "" && !c.TrustLog {
 		return claim, usererr.Usage("--from requires --trust-log",

@@ -10,12 +10,14 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Combined returns the contents of shops.yaml if the shops share one data file, and nil otherwise.
-// It also returns nil if the selected shop has a file of its own. The shop is selected by --node.
-// Without that flag, it is inferred from the file name in the file argument, which may be empty.
+// Combined returns the contents of shops.yaml if the shops share one data file. It returns nil if
+// they do not, or if the selected shop has a file of its own. The --node flag selects the shop.
+// Without that flag, the shop is inferred from the given file name, which may be empty.
 func (n *Flag) Combined(file string) *shopsfile.File {
 	n.selectableShops()
-	folder, shops, _ := n.shops() // ReadConfig reports the error later
+	// An error is ignored here, because the command gets it again when it reads the node's
+	// configuration.
+	folder, shops, _ := n.shops()
 	if shops == nil {
 		return nil
 	}
@@ -43,9 +45,10 @@ func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 	return n.ChooseNode(t)
 }
 
-// RequireNodeBy is like ChooseNodeBy, but for inputs that will be stored. If the shops share a
-// combined file, it returns an error instead of defaulting to the first shop, because a row stored
-// at the wrong shop could not be detected later.
+// RequireNodeBy selects the shop for KEY=VALUE inputs that will be stored as a row. If the shops
+// share one data file, a column of that file assigns rows to shops. Unless a flag selects the shop,
+// an input must then set that column, or RequireNodeBy returns an error. It does not default to the
+// first shop, because a row stored at the wrong shop could not be detected later.
 func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil

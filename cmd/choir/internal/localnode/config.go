@@ -110,7 +110,9 @@ func ReadConfig(path string) (File, error) {
 		if err := yamlfile.Read(path, &f); err != nil {
 			return f, usererr.FileError("configuration", err)
 		}
-		if f.Trainer.IsSet() { // the systemd unit sets CHOIR_TRAINER_FILES, used below
+		// Fill in the trainer's default paths. The default for Files comes from
+		// CHOIR_TRAINER_FILES, which the systemd unit sets.
+		if f.Trainer.IsSet() {
 			f.Trainer.Dir = cmp.Or(f.Trainer.Dir, ".")
 			f.Trainer.Files = cmp.Or(f.Trainer.Files, os.Getenv("CHOIR_TRAINER_FILES"))
 			yamlfile.ResolvePaths(path, &f.Trainer.Dir, &f.Trainer.Socket, &f.Trainer.Files)
@@ -153,8 +155,9 @@ func ReadConfig(path string) (File, error) {
 			f.Config().Validate()))
 }
 
-// resolveNames replaces the names of the node and of models with their identifiers. It does not
-// change the keys of keep_tables, because a schema may give its table any name.
+// resolveNames converts the node and model names in the configuration, which users may write in any
+// script, to choir's ASCII identifiers. It does not convert the table names in keep_tables, because
+// a schema may give its table a name that is not such an identifier.
 func (f *File) resolveNames() error {
 	f.Name = names.Resolve(f.Name)
 	for i, name := range f.Models {

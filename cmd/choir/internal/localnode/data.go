@@ -71,15 +71,17 @@ func (n Flag) OpenData(
 	return h, done, err
 }
 
-// ResolveTable returns the stored name of the table that a user named. A schema may give its table
-// any name, so the name is replaced with its identifier only if a table has that identifier and no
-// table has the name itself.
+// ResolveTable returns the name under which the node stores a table that the user has named. A name
+// in a non-Latin script is usually stored as an ASCII identifier (see package names), but a schema
+// may also use it unchanged. ResolveTable therefore returns the identifier only if a table has that
+// identifier and no table has the name as typed.
 func ResolveTable(ctx context.Context, h Data, name string) string {
 	id := names.Resolve(name)
 	if id == name {
 		return name
 	}
-	tables, _ := h.Tables(ctx) // the command's next call reports any error
+	// An error is ignored here, because the command's next request to the node will report it.
+	tables, _ := h.Tables(ctx)
 	exists := func(name string) bool {
 		return slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == name })
 	}

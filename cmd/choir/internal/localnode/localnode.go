@@ -47,7 +47,9 @@ type Flag struct {
 	Config string `help:"The node's configuration file. Default: the one saved in the context." placeholder:"FILE" env:"CHOIR_NODE"`
 	Node   string `help:"In a choir up directory: the shop whose node to use. Default: the first shop." placeholder:"NAME"`
 
-	defaulted bool // ChooseNode set Node to the first of several shops
+	// defaulted is true if no flag selected a shop, so ChooseNode set Node to the first of several
+	// shops.
+	defaulted bool
 }
 
 // ReadConfig reads the node's configuration.

@@ -30,7 +30,9 @@ func (n *Flag) ChooseNode(t *cli.Terminal) error {
 
 func (n Flag) warnIfLeft(t *cli.Terminal) {
 	file, err := n.ReadConfig()
-	if err != nil { // the command reports the error if it needs the node
+	// Print no warning if the configuration cannot be read. The command reports that error itself
+	// if it needs the node.
+	if err != nil {
 		return
 	}
 	if left, _ := node.HasLeft(file.Dir); left != nil && left.Finished {
@@ -61,7 +63,8 @@ func (n Flag) LocalShops() (all []LocalShop, err error) {
 		all = append(all,
 			LocalShop{Flag{ContextFlag: n.ContextFlag, Node: s.Name}, s.Name, "--node " + s.Name})
 	}
-	configs, _ := fs.Glob(os.DirFS(folder.Path("nodes")), "*.yaml") // the pattern is well-formed
+	// Glob fails only for a malformed pattern.
+	configs, _ := fs.Glob(os.DirFS(folder.Path("nodes")), "*.yaml")
 	for _, config := range configs {
 		name := strings.TrimSuffix(config, ".yaml")
 		if !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return s.Name == name }) {
@@ -95,7 +98,9 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 // a side effect: if --node is an alias, such as the name of a shop's file, the alias is replaced by
 // the node name.
 func (n *Flag) selectableShops() []shopsfile.Shop {
-	_, shops, _ := n.shops() // ReadConfig reports the error if a node is needed
+	// An error is ignored here. A command that needs a node gets the error again when it reads the
+	// node's configuration.
+	_, shops, _ := n.shops()
 	is := func(name string) bool { return strings.EqualFold(name, n.Node) }
 	if n.Node != "" && !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return is(s.Name) }) {
 		if at := slices.IndexFunc(shops,
@@ -173,7 +178,8 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	switch {
 	case n.Node == "" && n.Config != "":
 		return "", nil, nil
-	// --node overrides CHOIR_NODE, but not --config
+	// --node cannot be combined with an explicit --config flag. It is allowed if Config only came
+	// from the environment variable CHOIR_NODE, and then takes precedence.
 	case n.Config != "" && n.Config != os.Getenv("CHOIR_NODE"):
 		return "", nil, usererr.Usage("--node and --config cannot be used together",
 			"use only one of them")
@@ -220,9 +226,9 @@ func shopOf(file string, shops []shopsfile.Shop) string {
 	return named[0]
 }
 
-// shopsInFileName returns the names of the shops that a file name mentions. The word function
-// returns the text to look for, for each shop. If one match is part of a longer match, such as
-// "north" in "north-east", only the longer match counts.
+// shopsInFileName returns the names of the shops that a file name mentions. For each shop, it
+// searches the file name for the text that the callback returns. If one match is part of a longer
+// match, such as "north" in "north-east", only the longer match counts.
 func shopsInFileName(
 	file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string,
 ) []string {

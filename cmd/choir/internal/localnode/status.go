@@ -61,8 +61,9 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 const wrongNodeHint = "check that this is the right node: pass its configuration with --config, " +
 	"or enrol a new node with choir node --join-file"
 
-// notEnrolledError adds a hint to err. A node that is still waiting to reach a coordinator has no
-// control socket yet, so this function probes the node's health address, if there is one.
+// notEnrolledError adds a hint to the error that a node is not enrolled. The node may in fact be
+// running and still trying to reach a coordinator. Such a node has no control socket yet, so this
+// function checks for it at the node's health address, if there is one.
 func notEnrolledError(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
 	probeErr := daemon.AliveFlag{}.Probe(ctx, silent, "node "+file.Name, file.Health)

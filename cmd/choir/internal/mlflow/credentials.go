@@ -34,7 +34,9 @@ func iniSection(text, name string) map[string]string {
 		switch at := strings.IndexAny(line, "=:"); {
 		case strings.HasPrefix(line, "["):
 			inside = strings.HasPrefix(line, "["+name+"]")
-		case inside && at > 0: // comment lines are harmless: their keys (#..., ;...) are never looked up
+		// A comment line may also be stored as a key and value here. That is harmless, because no
+		// caller looks up a key that starts with # or ;.
+		case inside && at > 0:
 			key := strings.ToLower(strings.TrimSpace(line[:at]))
 			values[key] = strings.ReplaceAll(strings.TrimSpace(line[at+1:]), "%%", "%")
 		}
@@ -72,7 +74,7 @@ func tlsTransport() (http.RoundTripper, error) {
 // readRoots reads the certificates in a PEM file, or in the files of a directory.
 func readRoots(path string) (*x509.CertPool, error) {
 	files := []string{path}
-	entries, _ := os.ReadDir(path) // no entries if path is a file
+	entries, _ := os.ReadDir(path) // If path is a file, ReadDir fails and returns no entries.
 	for _, entry := range entries {
 		files = append(files, filepath.Join(path, entry.Name()))
 	}

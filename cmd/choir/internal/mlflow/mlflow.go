@@ -36,8 +36,10 @@ const (
 )
 
 const (
-	flushInterval = time.Second     // between uploads, so that fast rounds share a request
-	retryDelay    = 5 * time.Second // after an error
+	// flushInterval is the pause between uploads. It lets the metrics of several fast rounds share
+	// one request.
+	flushInterval = time.Second
+	retryDelay    = 5 * time.Second // pause after a failed upload
 	// These constants limit how long End waits for the final upload. End gives up once a request
 	// has had no response for responseTimeout, but it always waits at least minEndWait. It never
 	// waits longer than maxEndWait in total.
@@ -55,16 +57,18 @@ type Run struct {
 	stderr io.Writer
 	warned bool
 	cancel context.CancelFunc
-	wake   chan struct{} // signals that there are new entries
+	wake   chan struct{} // signals that there is new data to upload
 	ending chan struct{} // closed by End
 	done   chan struct{} // closed when uploadLoop returns; page may be read after that
 	page   string        // URL of the run's page; empty unless the final upload succeeded
 
-	mu            sync.Mutex // guards the fields below
-	pending       entries
-	dropped       bool      // true if metrics beyond maxPendingMetrics were dropped
-	lastErr       error     // error of the last upload
-	awaitingSince time.Time // start of the wait for a response; zero if none is outstanding
+	mu      sync.Mutex // guards the fields below
+	pending entries
+	dropped bool  // true if metrics beyond maxPendingMetrics were dropped
+	lastErr error // error of the last upload
+	// awaitingSince is the time at which the wait for the server's current response started. It is
+	// zero if no request is in progress.
+	awaitingSince time.Time
 }
 
 type entries struct {
@@ -125,7 +129,9 @@ func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 	r.add(func(e *entries) {
 		for _, leaf := range leaves {
 			value, err := strconv.ParseFloat(leaf.Value, 64)
-			if err != nil || value-value != 0 { // skip strings, including "NaN" and "Inf"
+			// Skip values that are not finite numbers. ParseFloat accepts the strings "NaN" and
+			// "Inf", for which value-value is not 0.
+			if err != nil || value-value != 0 {
 				continue
 			}
 			r.dropped = r.dropped || len(e.metrics) >= maxPendingMetrics
@@ -136,8 +142,8 @@ func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 	})
 }
 
-// add applies change to the pending entries and wakes the upload loop. It prints a warning for the
-// first upload error.
+// add calls the given function to modify the data that is waiting to be uploaded, and then wakes
+// the upload goroutine. It also prints a warning for the first upload error.
 func (r *Run) add(change func(*entries)) {
 	r.mu.Lock()
 	change(&r.pending)
@@ -168,7 +174,8 @@ func (r *Run) uploadLoop(ctx context.Context, d *uploader) {
 		}
 		e := r.takePending()
 		err := d.send(ctx, e)
-		if err != nil && e.status != running { // this is the final upload, so retry immediately
+		// The run has ended, so no later upload will resend this data. Retry once, immediately.
+		if err != nil && e.status != running {
 			err = d.send(ctx, e)
 		}
 		if ctx.Err() != nil {
@@ -196,8 +203,8 @@ func (r *Run) uploadLoop(ctx context.Context, d *uploader) {
 	}
 }
 
-// takePending returns the pending entries. Metrics remain pending until recordOutcome confirms
-// their upload.
+// takePending returns the parameters, tags, metrics and status that are waiting to be uploaded. The
+// metrics stay in the queue until recordOutcome is called for a successful upload.
 func (r *Run) takePending() entries {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -207,9 +214,10 @@ func (r *Run) takePending() entries {
 	return r.pending
 }
 
-// recordOutcome records the result of uploading e, and resets the response timer. If the upload
-// failed only after responseTimeout, the timer keeps running, so that End does not wait for a
-// server that hangs.
+// recordOutcome records the result of uploading e. After a success, it removes the uploaded metrics
+// from the queue. It also clears awaitingSince, unless the upload failed after waiting for
+// responseTimeout or longer. In that case End still sees an overdue response, and does not wait for
+// a server that hangs.
 func (r *Run) recordOutcome(e entries, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -24,7 +24,7 @@ type Flag struct {
 
 // Server holds the connection settings for an MLflow server and selects an experiment on it.
 type Server struct {
-	url                        string // without credentials
+	url                        string // the server's URL, without credentials
 	user, password             string
 	token                      string
 	workspace                  string // empty for the server's default
@@ -60,7 +60,9 @@ func (f Flag) Server() (*Server, error) {
 	case s.workspace == "":
 		s.experimentByID = "0" // MLflow's Default experiment
 	default:
-		s.experiment = "Default" // by name, as id 0 exists only in the default workspace
+		// Select the workspace's default experiment by name, because experiment id 0 exists only in
+		// MLflow's default workspace.
+		s.experiment = "Default"
 	}
 	if u.Scheme == "https" {
 		s.client.Transport, err = tlsTransport()

@@ -40,7 +40,8 @@ type storedRun struct {
 		Start      int64  `json:"start_time"`
 	}
 	Data struct {
-		Metrics []struct { // for each key, the entry with the highest step
+		// Metrics holds one value for each metric: the value with the highest step.
+		Metrics []struct {
 			Key  string
 			Step int64
 		}
@@ -48,9 +49,9 @@ type storedRun struct {
 	}
 }
 
-// uploader sends entries to one run, skipping those that the server already has. It is used by a
-// single goroutine. After an error it fetches the run again, because the server may still have
-// applied the failed request.
+// uploader sends parameters, tags and metrics to one MLflow run, and skips those that the server
+// already has. It is used by a single goroutine. After an error it fetches the run again, because
+// the server may have applied the failed request anyway.
 type uploader struct {
 	server    *Server
 	name, id  string
@@ -163,8 +164,8 @@ func (d *uploader) send(ctx context.Context, e entries) error {
 			return err
 		}
 	}
-	// Updating the status also changes the end time. Therefore update a finished run only if it has
-	// new metrics or a different final status.
+	// MLflow changes a run's end time whenever its status is updated. A finished run is therefore
+	// updated only if it has new metrics or a different final status.
 	same, stillRunning := e.status == d.run.Info.Status, e.status == running
 	if same && stillRunning || !grown && (same || stillRunning) {
 		return nil

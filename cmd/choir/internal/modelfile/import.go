@@ -20,7 +20,9 @@ func IsImported(name string) bool { return IsONNX(name) || boosterKind(name) != 
 
 func boosterKind(name string) modelimport.Kind {
 	info, err := os.Stat(name)
-	if err != nil || !info.Mode().IsRegular() { // peeking at a pipe would consume its data
+	// Inspect only regular files. Reading the first bytes of a pipe would remove them from the
+	// input.
+	if err != nil || !info.Mode().IsRegular() {
 		return modelimport.Other
 	}
 	f, err := os.Open(name)
@@ -28,7 +30,8 @@ func boosterKind(name string) modelimport.Kind {
 		return modelimport.Other
 	}
 	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, modelimport.HeadBytes)) // the full read reports any error
+	// A read error is ignored here. It is reported later, when the whole file is read.
+	head, _ := io.ReadAll(io.LimitReader(f, modelimport.HeadBytes))
 	return modelimport.KindOf(head)
 }
 
@@ -47,8 +50,8 @@ func readONNX(path string, from model.ONNXSource) (*model.Model, error) {
 	return m, err
 }
 
-// readAndMatch is like readONNX but also returns the categories that appear only in the model or
-// only in the schema.
+// readAndMatch imports the model file at path. It also compares the model's categories with the
+// schema's, and returns those that appear in only one of the two.
 func readAndMatch(
 	path string, from model.ONNXSource,
 ) (*model.Model, []modelimport.UnmatchedCategories, error) {
@@ -85,5 +88,7 @@ func readAtMost(path string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("%s is larger than %d MiB and cannot be imported; instead, distil a "+
 			"student from the model's predictions with --teacher-outputs", path, limit>>20)
 	}
-	return io.ReadAll(io.LimitReader(f, limit+1)) // the size of a pipe is unknown in advance
+	// The size check above does not work for a pipe, so also limit the number of bytes that are
+	// read.
+	return io.ReadAll(io.LimitReader(f, limit+1))
 }

@@ -30,14 +30,18 @@ type ParityFlags struct {
 // Given reports whether any of the flags is set.
 func (f ParityFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
 
-// checkParity compares a model's predictions with --answers and prints the result. Without that
-// flag, it prints warnings about likely import mistakes.
+// checkParity compares an imported model's predictions with the original model's predictions, which
+// --answers supplies, and prints the result. Without that flag, it prints warnings about likely
+// import mistakes.
 func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	if s.Answers == "" && s.Schema == "" {
 		return nil // not an imported model, so there is nothing to compare
 	}
 	for _, u := range rows.unmatched {
-		if s.Answers == "" || u.Model != nil { // --answers cannot verify categories that no row uses
+		// Without --answers, warn about every mismatch between the model's categories and the
+		// schema's. With it, still warn about categories that only the model has. No validation row
+		// uses them, so comparing predictions cannot check them.
+		if s.Answers == "" || u.Model != nil {
 			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
 		}
 	}
@@ -91,8 +95,10 @@ func (s Source) parityConfig(m *model.Model, rows table) (cfg parity.Config, err
 	return cfg, err
 }
 
-// inferCodes finds the category columns that the model reads as numeric values, by testing which
-// choice best matches --answers. It returns the model imported with that choice, and the columns.
+// inferCodes finds the category columns whose values the model reads as numbers, such as a store
+// number, instead of as positions in a list. It tests which choice of columns best reproduces the
+// original model's predictions (--answers). It returns the model imported with that choice, and the
+// chosen columns.
 func (s Source) inferCodes(
 	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
 ) (_ *model.Model, codes []string) {
@@ -101,7 +107,8 @@ func (s Source) inferCodes(
 	}
 	cfg, err := s.parityConfig(m, rows)
 	if err != nil {
-		return m, nil // checkParity reports the error
+		// The error is ignored here, because checkParity gets it again later and reports it.
+		return m, nil
 	}
 	m, codes = parity.InferCodes(cfg, from, importer(path))
 	if codes != nil {
@@ -128,8 +135,8 @@ func importer(path string) parity.Importer {
 	return func(from model.ONNXSource) (*model.Model, error) { return readONNX(path, from) }
 }
 
-// referenceColumns returns the columns that --answers names. It returns nil if the flag is empty or
-// names a file.
+// referenceColumns returns the columns of the validation file that hold the original model's
+// predictions, as listed in --answers. It returns nil if that flag is empty or names a file.
 func (s Source) referenceColumns() []string {
 	extension := strings.ToLower(filepath.Ext(s.Answers))
 	if s.Answers == "" || cli.Exists(s.Answers) || extension == ".csv" || extension == ".npy" {
@@ -138,7 +145,8 @@ func (s Source) referenceColumns() []string {
 	return strings.Split(s.Answers, ",")
 }
 
-// readValidation reads the validation rows, without the columns that --answers names.
+// readValidation reads the validation rows. It omits any columns that hold the original model's
+// predictions (see --answers).
 func (s Source) readValidation(t *cli.Terminal, schema *schemas.Schema) (table, error) {
 	without := *schema
 	for _, name := range s.referenceColumns() {
@@ -187,7 +195,8 @@ func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]fl
 	return m.Rows, err
 }
 
-// referenceFromColumns reads the validation file again, for the columns that --answers names.
+// referenceFromColumns returns the original model's predictions from the columns of the validation
+// file that --answers lists. It reads the file a second time to get them.
 func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]float32, error) {
 	only := &schemas.Schema{Name: schema.Name, Unit: schema.Unit, Label: schema.Label, Grow: true}
 	for _, name := range s.referenceColumns() {
@@ -195,7 +204,8 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 			Min: -maxReference, Max: maxReference, Required: true})
 	}
 	only.Columns = append(only.Columns, *schema.LabelColumn())
-	s.AsIs = true // the first pass has already validated the file
+	// Skip data validation, because the file was already validated when its rows were first read.
+	s.AsIs = true
 	read, err := s.read(&cli.Terminal{Err: io.Discard}, s.Validation, only, true)
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("--answers: %v", err),

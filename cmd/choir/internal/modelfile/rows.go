@@ -18,8 +18,9 @@ import (
 type table struct {
 	rows  []schemas.Row
 	lines []int // line number of each row
-	// mapping describes how an imported model reads the columns. If --answers is given, only its
-	// Codes field is set.
+	// mapping describes how the schema's columns map to the inputs of an imported model. If
+	// --answers is given, only mapping.Codes is set, which lists the category columns that the
+	// model reads as numbers.
 	mapping parity.InputMapping
 	// unmatched lists the categories that appear only in the model or only in the schema.
 	unmatched []modelimport.UnmatchedCategories

@@ -55,7 +55,9 @@ func (s Source) Load(
 func (s Source) check(
 	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
 ) (err error) {
-	const encodedForChance = 200 // sample size for the baseline check, as encoding is slow
+	// Running a text encoder is slow. If the rows are needed only for the comparison with a chance
+	// baseline, a sample of this size is used.
+	const encodedForChance = 200
 	if vectors.NeedsEncoder(m.Schema) && s.Answers == "" {
 		rows.rows = parity.Sample(rows.rows, encodedForChance)
 	}
@@ -94,7 +96,9 @@ func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, 
 		return nil, table{}, err
 	}
 	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
-	first := from // the model may be imported several times; warn only once
+	// The model may be imported several times below. Only the first import gets a Warn callback, so
+	// that each warning is printed once.
+	first := from
 	first.Warn = warnTo(t.Err, path)
 	m, found, err := readAndMatch(path, first)
 	if err != nil {

@@ -43,9 +43,10 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	}
 }
 
-// warnOfClassOrder warns if the schema's class order may differ from that of an XGBoost or LightGBM
-// model, whose file does not store class names. A parity check without class names cannot detect
-// the mismatch.
+// warnOfClassOrder warns if the order of the classes in the schema may differ from their order in
+// an XGBoost or LightGBM model. Such model files do not store class names. Comparing predictions
+// with the original model's cannot reveal the mismatch either, unless those predictions have class
+// names.
 func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
 	const unnamed = "warning: the model file has no class names, so choir cannot check the class " +
 		"order (scikit-learn sorts classes); "

@@ -24,7 +24,9 @@ type csvFormat struct {
 
 	layout        dialects.Layout
 	headerWritten bool
-	forceUTF8     bool // true if the input's encoding cannot represent the class names
+	// forceUTF8 is true if the output must be UTF-8, because the input file's encoding cannot
+	// represent the class names.
+	forceUTF8 bool
 }
 
 // encodings maps the names of the supported encodings other than UTF-8 to their implementations.
@@ -62,7 +64,7 @@ func (t *csvFormat) Append(
 		b = t.endLine(t.appendCell(b, row.Error))
 	}
 	if e := encodings[layout.Encoding]; e != nil && !t.forceUTF8 {
-		// cannot fail: unsupported characters are replaced
+		// The conversion cannot fail, because characters that the encoding lacks are replaced.
 		text, _ := encoding.ReplaceUnsupported(e.NewEncoder()).Bytes(b[start:])
 		b = append(b[:start], text...)
 	}
@@ -118,7 +120,7 @@ func (t *csvFormat) endLine(b []byte) []byte {
 	return append(b, '\n')
 }
 
-// appendOutput appends value i of an output, and a separator.
+// appendOutput appends element i of a model output to b as a CSV cell, followed by a separator.
 func (t *csvFormat) appendOutput(b []byte, o *task.Tensor, i int) []byte {
 	start := len(b)
 	switch {

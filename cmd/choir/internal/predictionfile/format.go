@@ -16,7 +16,7 @@ import (
 
 // Row is a row of the input file.
 type Row struct {
-	Cells []string // the cells as provided by readers.Scoring
+	Cells []string // the row's raw CSV cells, or a single line of JSON
 	Error string   // why the row has no prediction; empty on success
 }
 

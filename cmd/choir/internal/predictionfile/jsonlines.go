@@ -89,7 +89,9 @@ func (j *jsonLinesFormat) appendObject(
 	if row.Error != "" && (!strings.HasPrefix(text, "{") || !json.Valid([]byte(text))) {
 		return append(jsonvalue.AppendString(appendKey(b, "line"), text), ','), j.keys
 	}
-	if strings.ContainsAny(text, "\r\n") { // the row comes from a pretty-printed JSON array
+	// A row from a pretty-printed JSON array spans several lines. Compact it, because the output
+	// has one line per row.
+	if strings.ContainsAny(text, "\r\n") {
 		var line bytes.Buffer
 		_ = json.Compact(&line, []byte(text)) // cannot fail: the JSON is valid
 		text = line.String()
@@ -109,7 +111,8 @@ func (j *jsonLinesFormat) appendObject(
 	return b, outputKeys(taken, outputs)
 }
 
-// appendValues appends an output's value for a row, or the list of them.
+// appendValues appends one row's part of a model output to b as JSON. It writes a single value if
+// the output's Width is 0, and an array otherwise.
 func appendValues(b []byte, o *task.Tensor, row int) []byte {
 	if o.Width == 0 {
 		return appendValue(b, o, row)

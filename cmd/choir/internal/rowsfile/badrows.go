@@ -101,9 +101,9 @@ func (b fileBadRows) Take(bad *validate.BadRow) error {
 	return nil
 }
 
-// Close closes the file and returns the refused argument, which is the error from reading the data,
-// or nil. If there is such an error and bad rows were written, Close adds their number and the
-// file's path to the error.
+// Close closes the --bad-rows file. Its argument is the error from reading the data files, or nil,
+// and Close returns that error. If any bad rows were written, it adds their number and the file's
+// path to a non-nil error.
 func (b *BadRows) Close(refused error) error {
 	b.out.Flush()
 	if err := errors.Join(b.out.Error(), b.file.Close()); err != nil {

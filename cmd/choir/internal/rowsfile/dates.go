@@ -17,10 +17,10 @@ import (
 // most 1 in badDateRatio of its values is invalid.
 const badDateRatio = 20
 
-// keepDateColumn adds a time column to a drafted schema that has none. It looks for a column that
-// schema inference would have recognised as dates, had it not contained a few invalid values. Those
-// rows are reported or skipped later, when the file is read. keepDateColumn reports whether it
-// found such a column.
+// keepDateColumn adds a time column to an inferred schema that has none. Schema inference does not
+// recognise a date column that contains a few invalid values, so keepDateColumn looks for such a
+// column. It reports whether it found one. The rows with invalid dates are reported or skipped
+// later, when the file is read.
 func keepDateColumn(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	names := slices.Clone(d.Schema.Ignore)
 	for _, c := range d.Schema.Columns {

@@ -59,8 +59,8 @@ func printWarnings(t *cli.Terminal, d *infer.Draft) {
 	}
 }
 
-// withDetected converts the flags to format options, and adds the settings that schema inference
-// detected.
+// withDetected returns the format options that the flags select, together with those that schema
+// inference detected in the file, such as its encoding and its date format.
 func (f *Flags) withDetected(format string, how readers.CSV) dialects.Options {
 	read := f.options(format)
 	read.Numbers, read.Dates, read.Encoding = how.Numbers, how.Dates, how.Encoding
@@ -71,8 +71,8 @@ func (f *Flags) withDetected(format string, how readers.CSV) dialects.Options {
 	return read
 }
 
-// readFlags formats the options that schema inference can detect as command-line flags, each
-// preceded by a space.
+// readFlags returns the command-line flags that select the given format options, with a space
+// before each flag. It covers only the options that schema inference can detect.
 func readFlags(how readers.CSV) (text string) {
 	for _, f := range [][2]string{
 		{"encoding", how.Encoding}, {"numbers", how.Numbers}, {"dates", how.Dates},

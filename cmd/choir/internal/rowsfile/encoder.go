@@ -23,9 +23,9 @@ import (
 // nonASCIINote is the note for a text column in which at least 10% of the letters are not ASCII.
 const nonASCIINote = "many letters are not ASCII"
 
-// encoderAdvice returns the comment for a drafted text column that has no encoder. Because
-// --encoder applies to all text columns, it recommends the multilingual encoder if any column
-// appears not to be English.
+// encoderAdvice returns the comment that an inferred schema file shows next to a text column
+// without an encoder. The comment recommends the multilingual encoder if any text column appears
+// not to be English, because --encoder applies to all text columns.
 func encoderAdvice(d *infer.Draft) string {
 	name := hub.Supported[0]
 	for _, note := range d.Notes {

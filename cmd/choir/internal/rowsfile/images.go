@@ -35,7 +35,7 @@ func IsImageFolder(path string) bool {
 	if !IsFolder(path) {
 		return false
 	}
-	parts, _ := fs.Glob(os.DirFS(path), "*=*/*.parquet") // the pattern is valid
+	parts, _ := fs.Glob(os.DirFS(path), "*=*/*.parquet") // Glob fails only for a malformed pattern.
 	return len(parts) == 0 && imagefile.AnyIn(os.DirFS(path))
 }
 
@@ -63,7 +63,8 @@ func HasImageField(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
 	if from, to := s.Place(name); name == "" || to > from {
 		return name != "", nil
 	}
-	head, _ := io.ReadAll(io.LimitReader(file, 4096)) // the import reports any read error
+	// A read error is ignored here. It is reported later, when the file is imported.
+	head, _ := io.ReadAll(io.LimitReader(file, 4096))
 	if text, err := gzip.NewReader(bytes.NewReader(head)); err == nil {
 		head, _ = io.ReadAll(io.LimitReader(text, 4096))
 	}
@@ -110,7 +111,9 @@ func Embed(
 func (e *Embedded) End() (validate.Skipped, error) {
 	e.Close()
 	<-e.done
-	if errors.Is(e.err, io.ErrClosedPipe) { // the consumer stopped reading and reports its own error
+	// The reader of the stream stopped early. It reports its own error, so the closed pipe is not
+	// reported here.
+	if errors.Is(e.err, io.ErrClosedPipe) {
 		return e.skipped, nil
 	}
 	return e.skipped, e.err
@@ -135,7 +138,9 @@ func WithImage(values []string, input string, shape []int) ([]string, error) {
 	return values, nil
 }
 
-// WithResized is like WithImage but takes the shape as JSON, as a prediction server reports it.
+// WithResized replaces image paths in a list of KEY=VALUE arguments with the resized image data, as
+// WithImage does. It takes the image shape as JSON text, which is how a prediction server reports
+// it.
 func WithResized(values []string, input, shape string) ([]string, error) {
 	s := &schemas.Schema{Name: "s", Unit: "u", Label: "l",
 		Columns: []schemas.Column{{Name: "l", Kind: schemas.Boolean}}}

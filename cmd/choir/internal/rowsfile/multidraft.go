@@ -22,7 +22,9 @@ type SharedDraft struct {
 	Text   []byte           // the schema file
 	Shops  []shopsfile.Shop // the shops, with the format options of each file
 
-	PersonalNodes bool // true if the DraftOptions.NodesBy column appears to identify people
+	// PersonalNodes is true if the column that divides the rows among nodes (--nodes-by) appears to
+	// identify people.
+	PersonalNodes bool
 }
 
 // DraftShared infers a schema that fits the files of all shops. If from.Schema is set, it instead

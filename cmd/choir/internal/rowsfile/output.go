@@ -85,8 +85,11 @@ type SchemaSource struct {
 	Flags        *Flags
 	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
-	Owner        string // for DraftShared: the owner column, NoOwner, or empty to detect it
-	// optional column, such as the year, that a draft ignores unless it holds times
+	// Owner is the name of the column that identifies each row's customer. It may also be NoOwner,
+	// or empty to detect the column. Only DraftShared uses it.
+	Owner string
+	// Period optionally names a column that identifies a span of time, such as the year. An
+	// inferred schema ignores this column unless its values are times.
 	Period  string
 	Encoder string // optional encoder for all text columns: a hub model or a directory
 	Out     string // directory that the schema will be written to
@@ -115,8 +118,9 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	return d.Read, o.WriteIfChanged(SchemaFile, d.Text)
 }
 
-// ignorePeriod moves a period column, such as the year, to a draft's ignored columns, because each
-// new period would be a value that no model has seen. It reports whether it changed the draft.
+// ignorePeriod makes an inferred schema ignore the named column, which identifies a span of time
+// such as the year. Future rows would have values in that column that no model has seen. It reports
+// whether it changed the schema.
 func ignorePeriod(d *infer.Draft, name string) bool {
 	s := d.Schema
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {
@@ -144,7 +148,8 @@ func (o Output) copySchema(from SchemaSource) (read dialects.Options, err error)
 	return read, o.WriteIfChanged(SchemaFile, text)
 }
 
-// readUserSchema reads the user's schema. It also returns the text to write to the schema's copy.
+// readUserSchema reads the schema file that the user supplied. It also returns the text for the
+// copy of that file in the output directory.
 func (from SchemaSource) readUserSchema() (*schemas.Schema, []byte, error) {
 	s, err := ReadTableSchema(from.Schema)
 	if err != nil {

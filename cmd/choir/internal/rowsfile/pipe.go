@@ -29,9 +29,10 @@ func OpenOrPipe(ctx context.Context, path string) (io.ReadSeekCloser, int64, err
 	return newPipe(ctx, os.Stdin), 0, nil
 }
 
-// PipeError returns the reason why the input of a pipe from OpenOrPipe was rejected. It returns nil
-// if the input was not rejected, or if the reader is not such a pipe. Callers should report this
-// error rather than a parser's error, which may only be a consequence of the rejection.
+// PipeError returns the reason why a reader from OpenOrPipe rejected its standard input, for
+// example because the input was truncated. It returns nil if the input was not rejected, or if the
+// reader is not such a pipe. Callers should prefer this error to a parse error, which may only be a
+// consequence of it.
 func PipeError(file io.Reader) error {
 	if p, ok := file.(*pipe); ok && p.err.Load() != nil {
 		return *p.err.Load()
@@ -39,7 +40,8 @@ func PipeError(file io.Reader) error {
 	return nil
 }
 
-// pipe reads the output of another program, whose exit status is unknown.
+// pipe reads the output of another program. That program's exit status is not available, so a
+// failure can be detected only from the data.
 type pipe struct {
 	*io.PipeReader
 	err atomic.Pointer[error]

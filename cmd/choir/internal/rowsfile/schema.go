@@ -9,7 +9,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// withoutDerived removes the values that ReadSchema fills in.
+// withoutDerived returns the column without the fields that ReadSchema fills in automatically, and
+// that a schema file therefore does not need.
 func withoutDerived(c schemas.Column) schemas.Column {
 	switch {
 	case c.Part != "":

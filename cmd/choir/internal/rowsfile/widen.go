@@ -22,14 +22,18 @@ func Widen(held, draft *schemas.Schema) *schemas.Schema {
 			}
 		}
 	}
-	for i := range wide.Columns { // a history column must accept all ids of its source column
+	// A history column lists the ids that another column had in earlier rows. Extend its range so
+	// that it accepts every id of that column.
+	for i := range wide.Columns {
 		for _, of := range wide.Columns {
 			if c := &wide.Columns[i]; c.Kind == schemas.Sequence && c.Of == of.Name {
 				c.Max = max(c.Max, of.Max)
 			}
 		}
 	}
-	if wide.Validate() != nil { // too many categories; the import will report the rows that do not fit
+	// The extended schema is invalid, for example because it has too many categories. Keep the
+	// current schema; the import then reports the rows that do not fit it.
+	if wide.Validate() != nil {
 		return held
 	}
 	return &wide
@@ -75,16 +79,17 @@ func widened(c schemas.Column, draft *schemas.Column) schemas.Column {
 	return c
 }
 
-// KeepAliases returns a copy of the schema argument that preserves edits made to the table's
-// current schema (held). The copy keeps the table's aliases and ignored columns. If the table has
-// turned off a column's Open flag, the flag stays off.
+// KeepAliases returns a copy of a new schema that preserves the user's edits to the table's current
+// schema (held). The copy keeps the table's column aliases and ignored columns. If a column of the
+// table is no longer an open category, it stays closed.
 //
-// A nightly import that still uses the original draft therefore does not undo those edits. The
-// table's values and columns need no such care, because the store itself preserves them.
+// Without this, a nightly import that still passes the original schema file would undo those edits.
+// The table's columns and their values are not handled here, because the node's store preserves
+// them itself.
 func KeepAliases(held, schema *schemas.Schema) *schemas.Schema {
 	kept := *schema
 	kept.Columns = slices.Clone(schema.Columns)
-	named := map[string]bool{} // field names that the schema mentions
+	named := map[string]bool{} // named is the set of data file fields that the new schema mentions.
 	for _, name := range schema.Ignore {
 		named[name] = true
 	}

@@ -23,8 +23,9 @@ type Group struct {
 	Values []string
 }
 
-// unscreened matches a letter of a script in which choir cannot recognise a column of people. Node
-// names stay in the audit log permanently, so Split does not name shops after such values.
+// unscreened matches any letter outside the scripts listed here. In other scripts, choir cannot
+// detect whether a column holds people's names. Split does not name a shop after a value with such
+// a letter, because node names stay in the audit log permanently.
 var unscreened = regexp.MustCompile(
 	`[^\PL\p{Latin}\p{Cyrillic}\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー]`)
 

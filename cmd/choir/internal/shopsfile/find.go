@@ -14,8 +14,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Extensions of data files. The fallback extensions count only in a directory that has no file with
-// a table extension.
+// These are the file name extensions of data files. The fallback extensions are used only if no
+// file in the directory has one of the table extensions.
 var (
 	tableExtensions    = []string{".csv", ".tsv", ".tab", ".jsonl", ".ndjson", ".parquet", ".xlsx"}
 	fallbackExtensions = []string{".txt", ".json"}
@@ -38,9 +38,9 @@ func extension(path string) string {
 }
 
 // Find returns one shop for each data file. Each path is either a data file or a directory of such
-// files. A directory of Parquet part files counts as a single data file. If oneTable is true, this
-// applies to any directory of Parquet files, whatever their names. Find also returns the directory
-// entries that it skipped, except those that are clearly not data.
+// files. A directory of Parquet part files counts as a single data file. If oneTable is true, so
+// does any directory of Parquet files, whatever their names. Find also returns the files that it
+// skipped, except those that are clearly not data.
 func Find(paths []string, oneTable bool) (shops []Shop, skipped []string, err error) {
 	var files []string
 	for _, path := range paths {

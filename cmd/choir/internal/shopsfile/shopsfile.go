@@ -123,7 +123,7 @@ func relativePath(dir, file string) (string, error) {
 		return "", err
 	}
 	rel, err := filepath.Rel(from, to)
-	if err != nil { // the file is on another drive
+	if err != nil { // There is no relative path, because the file is on another drive.
 		return to, nil
 	}
 	return filepath.ToSlash(rel), nil

@@ -91,14 +91,16 @@ func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
 func (c *Command) hasLeft() bool {
 	file, err := c.ReadConfig()
 	if err != nil {
-		return false // the import reports the error
+		// Assume that the node has not left. The import into this node will report the error.
+		return false
 	}
 	left, _ := node.HasLeft(file.Dir)
 	return left != nil
 }
 
-// countValuesAtAnyShop calls CountValues for each shop in turn, until a call succeeds or fails
-// because of the file itself.
+// countValuesAtAnyShop counts the file's rows for each value of the column that identifies the
+// shop. One shop's node is enough to supply the schema and the format options, so it tries the
+// shops in turn. It stops at the first success, or at an error in the file itself.
 func countValuesAtAnyShop(
 	ctx context.Context, t *cli.Terminal, each []*Command,
 ) (_ map[string]int, first error) {
@@ -144,7 +146,8 @@ func (c *Command) nodeReadOptions(
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	c.Table = localnode.ResolveTable(ctx, h, c.Table)
-	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard} // the import prints the same notes
+	// Discard the notes about the choice of table, because the import itself will print them.
+	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 	if _, schema, err = c.chooseTable(ctx, quiet, newDryRunData(h)); err != nil {
 		return nil, src, err
 	}
@@ -176,7 +179,9 @@ func (c *Command) countValues(
 func importEach(ctx context.Context, t *cli.Terminal, each []*Command) error {
 	var failed []string
 	for _, one := range each {
-		one.BadRows = "" // CountValues has already listed the bad rows
+		// The --bad-rows file was already written for all shops when the rows were counted. Do not
+		// write it again for each shop.
+		one.BadRows = ""
 		err := one.importToNode(ctx, t)
 		if len(each) == 1 || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
@@ -202,7 +207,8 @@ func printError(t *cli.Terminal, err error) {
 	}
 }
 
-// noteOtherRows prints the number of rows that were skipped because of --node.
+// noteOtherRows prints how many of the file's rows were not imported because they do not belong to
+// the shop that --node selects.
 func noteOtherRows(t *cli.Terminal, filter *readers.Filter, counts map[string]int) {
 	others := 0
 	for value, rows := range counts {

@@ -33,7 +33,9 @@ func withStoredDialect(
 func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schema) *schemas.Schema {
 	for _, t := range all {
 		if zone := schema.Zone(); t.Name == table && CountRows(t) > 0 && zone != "" && zone != t.Zone {
-			if timezone.IsUTC(zone) { // drafts default to UTC, so print no note
+			// Inferred schemas have the time zone UTC by default, so the user probably did not
+			// choose it. Keep the table's zone without printing a note.
+			if timezone.IsUTC(zone) {
 				return schema.WithZone(t.Zone)
 			}
 			keeps := "its time zone " + t.Zone
@@ -52,7 +54,10 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schem
 func SetZone(
 	ctx context.Context, w io.Writer, h localnode.Data, zone string,
 ) (*schemas.Schema, error) {
-	old, err := h.DeclaredSchema(ctx) // omits the vocabulary, which must be deleted with its rows
+	// Start from the schema as the user declared it. The full schema also has the vocabulary
+	// collected from the rows, which must not become permanent: it has to be deleted when those
+	// rows are.
+	old, err := h.DeclaredSchema(ctx)
 	if err != nil {
 		return nil, err
 	}

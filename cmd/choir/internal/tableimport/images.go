@@ -16,7 +16,7 @@ import (
 	"choir.example/node"
 )
 
-// loadImages is like load for a directory, or for a file that may refer to images by path.
+// loadImages imports a directory, or a file that may refer to images by path, into a table.
 func (c *Command) loadImages(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, src node.Source,
 ) error {
@@ -60,7 +60,9 @@ func (e imageInliner) Import(
 	if refused != nil {
 		return got, usererr.WithKind(refused, node.ErrNotImported)
 	}
-	if len(skipped.Warnings) == 0 { // use the node's warnings, which compare with earlier rows
+	// If reading the file here produced no validation warnings, report the node's warnings. The
+	// node can also compare the file with the rows that it already has.
+	if len(skipped.Warnings) == 0 {
 		skipped.Warnings = got.Skipped.Warnings
 	}
 	if err == nil && !got.Already && skipped.Dialect != nil && *skipped.Dialect != *as.CSV.Earlier {

@@ -42,7 +42,9 @@ type Command struct {
 	AllowOverlap bool `help:"For a table without a key: import the file even if it repeats earlier rows. A node with a privacy policy otherwise rejects such a file."`
 	DryRun       bool `help:"Show what the import would do, or why it would be rejected, without changing anything."`
 
-	RefuseOverlap bool `kong:"-"` // reject overlapping files even without a privacy policy
+	// RefuseOverlap rejects a file that repeats rows of earlier imports, even if the node has no
+	// privacy policy.
+	RefuseOverlap bool `kong:"-"`
 
 	Filter *readers.Filter `kong:"-"` // selects the rows to import; nil imports all rows
 
@@ -96,16 +98,19 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	return c.chooseShop(t)
 }
 
-// chooseShop selects a single shop. A table does not save the sheet, skip_bad and format options,
-// so their defaults come from the shop's entry in shops.yaml. The as_is option is not copied,
-// because it skips data validation for one particular file only.
+// chooseShop selects the one shop that receives the file. It takes the defaults for --sheet,
+// --skip-bad and --format from that shop's entry in shops.yaml, because a table does not remember
+// these three options. It does not copy the as_is option, which skips data validation and is meant
+// for one particular file.
 func (c *Command) chooseShop(t *cli.Terminal) error {
 	if err := c.ChooseNodeFor(t, c.File); err != nil {
 		return err
 	}
 	shop, listed := c.Shop()
 	if !listed || c.Labels != "" || c.Table != "" || c.Schema != "" {
-		return nil // the shop's options may not apply, as the file may be for another table
+		// Do not apply options from shops.yaml. Either the shop is not listed there, or the flags
+		// suggest that the file is for a different table.
+		return nil
 	}
 	c.Sheet, c.SkipBad = cmp.Or(c.Sheet, shop.Read.Sheet), cmp.Or(c.SkipBad, shop.Read.SkipBad)
 	if filepath.Ext(c.File) == filepath.Ext(shop.File) {
@@ -293,7 +298,9 @@ func (c *Command) report(
 		}{file.Name, got, table, c.DryRun})
 	}
 	where := "node " + file.Name
-	all, _ := h.Tables(ctx) // an error here does not undo the import
+	// The tables are listed only to improve the message. An error is ignored, because the import
+	// has already succeeded.
+	all, _ := h.Tables(ctx)
 	if slices.ContainsFunc(all,
 		func(t store.Table) bool { return t.Name != table && CountRows(t) > 0 }) {
 		where += ", table " + table

@@ -13,9 +13,9 @@ import (
 	"choir.example/node"
 )
 
-// A table keeps a log of the files that it rejects. The import command adds the files that fail
-// before or while they are sent to the table, so that a failing nightly import does not go
-// unnoticed.
+// Each table logs the files that it rejects, but a file can also fail before it reaches the table
+// or while it is being sent. The code in this file adds those failures to the table's log, so that
+// a failing nightly import does not go unnoticed.
 
 // recordRejection records a rejected file in the import log of the target table, if that table can
 // be determined. It ignores errors, because the command reports the error that caused the
@@ -37,12 +37,15 @@ func (c *Command) recordRejection(ctx context.Context, h localnode.Data, kind im
 
 // recordUnreadable records the rejection of a file that cannot be opened.
 func (c *Command) recordUnreadable(ctx context.Context, t *cli.Terminal) {
-	if c.File != "-" { // opening stdin fails only on a terminal, where the user sees the error
+	// Do not record a failure to open standard input. It occurs only on a terminal, where the user
+	// sees the error anyway.
+	if c.File != "-" {
 		c.recordRejectionAtNode(ctx, t, importlog.Unreadable)
 	}
 }
 
-// recordRejectionAtNode is like recordRejection but opens the node's data first.
+// recordRejectionAtNode opens the node's data and records a rejected file in the target table's
+// import log. It ignores errors, and does nothing in a dry run.
 func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, kind importlog.Kind) {
 	if c.DryRun {
 		return

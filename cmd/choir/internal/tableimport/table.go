@@ -38,9 +38,13 @@ func TableHint(err error) error {
 // If path is not empty, SchemaOf first applies the schema in that file. The schema's name selects
 // the table unless --table is set.
 //
-// If widen is true, the new schema extends the existing one in two cases. If its name differs from
-// the table's, it only adds categories, ranges and aliases. If it has the table's name and the
-// table has "grow: true", it removes nothing from the table.
+// If widen is true, the file's schema extends the table's schema instead of replacing it in two
+// cases:
+//
+//   - The schema's name differs from the table's. Only its categories, ranges and aliases are
+//     added.
+//   - The names are equal and the table has "grow: true". Nothing is removed from the table's
+//     schema.
 func (f TableFlag) SchemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *schemas.Schema, error) {
@@ -69,7 +73,9 @@ func (f TableFlag) setSchema(
 	var read []string
 	if hasTable(all, name) {
 		table := h
-		if len(all) > 1 { // an older node has only one table and does not support table names
+		// Select the table by name only if there are several. A node that runs an older version of
+		// choir has just one table, and does not support table names.
+		if len(all) > 1 {
 			table = h.WithTable(name)
 		}
 		held, err := table.Schema(ctx)
@@ -103,7 +109,9 @@ func (f TableFlag) setSchema(
 			name, column, ignoreHint)
 	}
 	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {
-		return h, err // an older node does not support table names
+		// Do not select the node's only table by name, because a node that runs an older version of
+		// choir does not support table names.
+		return h, err
 	}
 	return h.WithTable(name), nil
 }
@@ -111,8 +119,8 @@ func (f TableFlag) setSchema(
 const ignoreHint = "to remove the column: (1) delete all imports; (2) set the schema; (3) import " +
 	"the files again"
 
-// ignoredButStored returns the columns that schema ignores but that the table would still read,
-// because its existing rows contain them.
+// ignoredButStored returns the columns that the new schema ignores but that the table will continue
+// to read. The table keeps these columns because its existing rows contain them.
 func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	joined, _ := schema.Join(held)
 	for _, name := range schema.Ignore {
@@ -123,7 +131,9 @@ func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	return names
 }
 
-// widened returns the schema that an import applies to an existing table.
+// widened returns the schema to set on an existing table when an import supplies a schema file.
+// Depending on the table, this is the current schema (held) extended by the new one, the new schema
+// with the table's aliases, or the new schema unchanged.
 func widened(
 	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema,
 	rows bool,
@@ -134,8 +144,9 @@ func widened(
 			"table %s keeps its schema; only new categories, wider ranges and aliases are taken from "+
 				"schema %s. To add a key or make any other change, set name: %[1]s in the schema file\n",
 			held.Name, schema.Name)
-		// Start from the declared schema, without the vocabulary that the table collected from its
-		// rows. Otherwise those values would count as reviewed by the user once the schema is set.
+		// Start from the schema as the user declared it, without the vocabulary that the table has
+		// collected from its rows. The result is saved as the declared schema, and the collected
+		// values would otherwise be treated as if the user had reviewed them.
 		declared, err := table.DeclaredSchema(ctx)
 		if err != nil {
 			return nil, err
@@ -147,10 +158,10 @@ func widened(
 	return schema, nil
 }
 
-// reportNewTable prints a note if an import added a table to a node that already had other tables.
-// If the import failed, it drops the new table instead, because otherwise all later commands would
-// need --table. If the node has no rows at all, the new table is kept, so that the next attempt can
-// use its schema.
+// reportNewTable handles an import that added a table to a node that already had other tables.
+// After a successful import, it prints a note. After a failed import, it drops the empty new table,
+// because all later commands would otherwise need --table. It keeps that table if the node has no
+// rows at all, so that the next attempt can use the table's schema.
 func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,

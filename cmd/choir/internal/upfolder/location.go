@@ -28,7 +28,9 @@ import (
 // directory contains the same record as the original.
 type location struct {
 	Path string `json:"path"`
-	ID   string `json:"id"` // random; tells the original from a new directory at the same path
+	// ID is a random string. It distinguishes the original directory from an unrelated one that was
+	// later created at the same path.
+	ID string `json:"id"`
 }
 
 func (f Folder) locationFile() string { return filepath.Join(f.Context(), "folder.json") }
@@ -98,7 +100,7 @@ func (f Folder) CheckOriginal() error {
 // the coordinator's address, and otherwise "".
 func (f Folder) runsElsewhere() string {
 	config, err := coordinatorfile.Read(f.CoordinatorConfig())
-	if err != nil { // choir up reports the error later
+	if err != nil { // The error is ignored here, because choir up reports it later.
 		return ""
 	}
 	runsHere := func() bool { return Folder(config.Dir).isLocked("lock") }

@@ -20,13 +20,16 @@ import (
 // choir up holds two file locks, which the operating system releases when the process exits for any
 // reason.
 const (
-	startingLock = ".starting.lock" // held until the nodes serve or start-up stalls
+	// choir up holds this lock until its nodes serve predictions or its start-up stops making
+	// progress.
+	startingLock = ".starting.lock"
 	runningLock  = ".running.lock"
 )
 
 const (
 	pollInterval = 50 * time.Millisecond
-	// lockTimeout is how long Lock retries. Other commands hold a lock briefly when they test it.
+	// lockTimeout is how long Lock keeps trying to acquire a lock. Retries are needed because other
+	// commands test whether choir up is running by briefly acquiring the same lock.
 	lockTimeout = time.Second
 	// startGrace is how long Await allows for a choir up that was just started in the background to
 	// acquire its locks.
@@ -83,7 +86,10 @@ func (f Folder) isLocked(name string) bool {
 func (f Folder) Await(ctx context.Context, stderr io.Writer, runsSeparately func() bool) error {
 	printed := false
 	for grace := startGrace; grace > 0; grace -= pollInterval {
-		running := f.isLocked(runningLock) // test before startingLock, which Lock acquires first
+		// choir up acquires startingLock before runningLock, so test them in the opposite order.
+		// Otherwise a choir up that starts between the two tests would appear to have finished
+		// starting.
+		running := f.isLocked(runningLock)
 		switch {
 		case f.isLocked(startingLock):
 			if !printed {

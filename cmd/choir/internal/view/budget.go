@@ -41,7 +41,9 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 	}
 	for _, h := range s.Holds {
 		if h.Claim == audit.BasisUnspent {
-			continue // this restriction ends within seconds once the node runs
+			// The restored rows come from a node that has spent no privacy budget. Do not print
+			// this restriction, because it ends within seconds once this node runs.
+			continue
 		}
 		if h.Lost {
 			fmt.Fprintf(w, "the privacy budget of all rows is treated as exhausted, because the ledger of "+

@@ -5,8 +5,10 @@ import choirv1 "choir.example/proto/choir/v1"
 // Delivery describes which release of a model a node serves, and which release it should serve.
 type Delivery struct {
 	Model   string  `json:"model"`
-	Version *uint64 `json:"version"` // 0 means none; null means not reported
-	// the node has verified Version, but may serve an older release
+	Version *uint64 `json:"version"` // the node's release; 0 means none, and null means not reported
+	// VerifiedOnly is true if Version is only the newest release that the node has verified. The
+	// node may still serve an older release. Nodes with protected rows report their release in this
+	// way.
 	VerifiedOnly bool   `json:"verified_only"`
 	Due          uint64 `json:"due,omitempty"` // the release that the node should serve
 	State        string `json:"state"`

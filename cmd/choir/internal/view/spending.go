@@ -26,7 +26,8 @@ func WarnIfWeak(w io.Writer, epsilon, delta float64) {
 type Spending struct {
 	Node    string  `json:"node"`
 	Epsilon float64 `json:"epsilon"`
-	// epsilon of future rows, and of days not in Periods
+	// NewRows is the epsilon that applies to rows that arrive in the future, and to rows from days
+	// that Periods does not list.
 	NewRows float64            `json:"epsilon_of_new_rows"`
 	Periods []node.SpentPeriod `json:"periods,omitempty"`
 }

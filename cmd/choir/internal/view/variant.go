@@ -26,7 +26,9 @@ func WithheldHint(job string, variants []Variant) string {
 	case m.Examples == 0:
 		return "import validation rows on more nodes: " + retryHint +
 			"; if the job has an external trainer and no schema, configure an evaluator instead"
-	case m.Nodes == 0: // measured on the job's public validation set
+	// No node contributed to the metrics, so they were measured on the job's public validation
+	// file.
+	case m.Nodes == 0:
 		return "the job's validation file has only one class; submit the job under another name with " +
 			"a file that has both"
 	}
@@ -42,7 +44,7 @@ type Variant struct {
 	Published bool              `json:"published"`
 	Reason    string            `json:"reason,omitempty"`
 	Metrics   metricfmt.Quality `json:"metrics"`
-	// the metrics were measured on synthetic rows
+	// Synthetic is true if the variant's metrics were measured on synthetic rows.
 	Synthetic bool `json:"made_up,omitempty"`
 }
 

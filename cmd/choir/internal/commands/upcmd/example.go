@@ -52,7 +52,9 @@ const exampleOwner = "example"
 func predictExample(
 	ctx context.Context, file localnode.File, model string, schema, table *schemas.Schema,
 ) (*example, error) {
-	if file.Certificate != "" { // the node owner has configured TLS for other clients
+	// Skip the sample prediction if the node owner has configured TLS for the node's prediction
+	// server.
+	if file.Certificate != "" {
 		return nil, nil
 	}
 	address := urlOf(file) + "/v2/models/" + url.PathEscape(model)
@@ -70,7 +72,9 @@ func predictExample(
 			e.Inputs = append(e.Inputs, tensor{c.Name, known.Inputs[i].Datatype, []int{1}, []any{value}})
 		}
 	}
-	if len(e.Inputs) == 0 && !schema.Gathers() { // a recommender needs only the customer ID
+	// Give up if no input value could be generated. A schema with history columns, such as a
+	// recommender's, is an exception, because the customer ID is enough input for it.
+	if len(e.Inputs) == 0 && !schema.Gathers() {
 		return nil, nil
 	}
 	e.Inputs = append(e.Inputs, exampleOwnerInputs(table)...)
@@ -113,7 +117,9 @@ func exampleValue(c schemas.Column, datatype string) any {
 	case datatype == "BYTES" || c.Kind != schemas.Numeric && c.Kind != schemas.ID:
 		return nil
 	}
-	low := c.Min + (c.Max-c.Min)/4 // inferred ranges have headroom at the top
+	// Use a value in the lower part of the column's range, because schema inference leaves headroom
+	// above the largest value in the data.
+	low := c.Min + (c.Max-c.Min)/4
 	if c.Max-c.Min >= 4 || c.Kind == schemas.ID {
 		return math.Round(low)
 	}
@@ -153,7 +159,8 @@ func postPrediction(
 		return json.NewDecoder(reply.Body).Decode(into)
 	}
 	errorReply := node.ErrorReply{Error: reply.Status}
-	_ = json.NewDecoder(reply.Body).Decode(&errorReply) // on failure, report the HTTP status
+	// If the body cannot be decoded, errorReply keeps the HTTP status as its message.
+	_ = json.NewDecoder(reply.Body).Decode(&errorReply)
 	return errorReply.Err()
 }
 
@@ -171,7 +178,8 @@ func (e *example) formatOutputs() string {
 	const maxShown = 3
 	var parts []string
 	for _, out := range e.Outputs {
-		// probabilities are meaningless without class names
+		// Skip empty outputs. Also skip the list of class probabilities, which is meaningless
+		// without the class names.
 		if out.Name == "probabilities" || len(out.Data) == 0 {
 			continue
 		}

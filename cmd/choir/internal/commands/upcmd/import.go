@@ -106,7 +106,9 @@ func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []strin
 		}
 		seen[s.File] = true
 		file, err := digestOf(s.File)
-		if err != nil { // importIfNew has already reported the error
+		// Skip a file that cannot be read. The earlier attempt to import it has already reported
+		// the error.
+		if err != nil {
 			continue
 		}
 		digest := fmt.Sprintf("%x", sha256.Sum256(append([]byte(file), listed...)))
@@ -153,7 +155,9 @@ func (d *deployment) syncTable(ctx context.Context, s *shop, reimport bool) erro
 			return err
 		}
 	}
-	if had.Lost && !reimport { // keep the table empty, so that a backup can still be restored
+	// The node's table was lost. Leave the new table empty unless the user asked for a reimport, so
+	// that a backup can still be restored into it.
+	if had.Lost && !reimport {
 		return nil
 	}
 	return d.importIfNew(ctx, s, had, reimport)
@@ -207,7 +211,8 @@ func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) e
 	now, old := had, had.Imported
 	now.Read = s.Read
 	switch {
-	case old == nil: // the node has already imported the whole file
+	// The earlier import had no row filter, so the node already has all rows of the file.
+	case old == nil:
 	case s.Rows == nil || s.Rows.Column != old.Column:
 		d.warn(d.editedKeyWarning(s, "rows"))
 		now.Imported = s.Rows
@@ -242,13 +247,14 @@ func (d *deployment) editedKeyWarning(s *shop, key string) error {
 		"--reimport %s; then repeat the later imports", cli.ShellQuote(d.dir()), s.Name))
 }
 
-// hasLaterImport reports whether the file most recently imported into the table differs from the
-// file with the given digest.
+// hasLaterImport reports whether the table's most recent import was of some file other than the one
+// with the given digest.
 func (s nodeContents) hasLaterImport(digest string) bool {
 	return len(s.files) > 0 && s.files[len(s.files)-1] != digest
 }
 
-// fileDigest returns the digest of the file's contents, without the row filter.
+// fileDigest returns the digest of the data file that was last imported. Unlike the Rows field,
+// this digest does not depend on the filter that selects the shop's rows.
 func (had importState) fileDigest() string { return cmp.Or(had.File, had.Rows) }
 
 // optionsFor returns the options for reading the file with the given digest. The as_is option skips

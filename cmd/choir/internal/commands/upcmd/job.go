@@ -65,7 +65,9 @@ func (d *deployment) readJob(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		d.privacy = settings.Privacy // with defaults filled in and epsilon derived from the noise
+		// Use the job's resolved privacy settings. Unlike those in job.yaml, they include the
+		// defaults, and an epsilon derived from the noise level.
+		d.privacy = settings.Privacy
 	}
 	if d.job.SchemaFile == "" {
 		return usererr.WithHint(fmt.Errorf("%s: the key schema is missing", path),
@@ -90,10 +92,10 @@ func (d *deployment) hasSingleNode() bool {
 	return len(d.shops) == 1 && yamlfile.Position(path, "minimum_cohort") == path
 }
 
-// updateBeforeStart updates the job from an edited job.yaml before the nodes start, so that an
-// overdue run uses the new settings. It does nothing if the federation has several coordinators,
-// because it might have to wait for them. It ignores errors, because the train method retries the
-// update and reports them.
+// updateBeforeStart applies any edits in job.yaml to the submitted job before the nodes start, so
+// that an overdue run uses the new settings. It does nothing if the federation has several
+// coordinators, because it might have to wait for them. It ignores errors, because deployment.train
+// later retries the update and reports any error.
 func (d *deployment) updateBeforeStart(ctx context.Context) {
 	if d.state.Job.Name != d.jobOnDisk.Name || d.state.Job == d.jobOnDisk {
 		return
@@ -119,7 +121,8 @@ func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
 	}
 	last, since, lastPrinted, lastEmbeddingNote := "", time.Now(), time.Time{}, time.Time{}
 	leftOut := func(s *choirv1.JobStatus) int {
-		// nodes are excluded only temporarily while they download the encoder
+		// A job with a text encoder excludes each node until that node has downloaded the encoder.
+		// This is temporary, so do not count those nodes as excluded.
 		if vectors.NeedsEncoder(d.schema) {
 			return 0
 		}
@@ -138,7 +141,8 @@ func (d *deployment) train(ctx context.Context) (jobStatus string, err error) {
 		case s == nil:
 		case len(d.nodesNotServing()) == 0:
 			return describeJob(s), nil
-		// retry once; the cause may be fixed by now
+		// The job had already failed when choir up started to follow it. Retry it once, because the
+		// user may have fixed the cause since then.
 		case failed && !retried && lastPrinted.IsZero() && !s.UpdatePending:
 			retried = true
 			d.printf("retrying job %s, which failed earlier: %s", name, reasonpb.Of(s))
@@ -184,7 +188,9 @@ func (d *deployment) applyJob(ctx context.Context, f *client.Federation) error {
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	switch {
 	case status.Code(err) == codes.NotFound:
-		d.state.Job = now // save before submitting, or a crash would make job.yaml look edited
+		// Record the digest of the job's files before submitting the job. Otherwise, after a crash
+		// between the two steps, the next start would conclude that job.yaml had been edited.
+		d.state.Job = now
 		if err := d.saveState(); err != nil {
 			return err
 		}
@@ -249,7 +255,8 @@ func (d *deployment) update(
 	for _, c := range reply.Update.GetChanges() {
 		d.printf("  %s", format.OneLine(c.Key+": "+format.ShortDurations(c.How)))
 	}
-	// If the job update cannot take effect yet, the summary shows the reason instead of this hint.
+	// The changes apply from the job's next run, so print how to start that run early. Omit this
+	// hint if the changes cannot take effect yet; the start-up summary then shows why.
 	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && d.canStartEarly() {
 		d.printf("to start that run now, run choir job continue %s", to.Name)
 	}

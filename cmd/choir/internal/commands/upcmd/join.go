@@ -66,8 +66,9 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	if err != nil {
 		return err
 	}
-	// Make the invitation private again, because sending it by email loses its permissions. An
-	// error is harmless, because the token works only once.
+	// The invitation contains a join token, and a file loses its permissions when it is sent by
+	// email. Make the file readable only by its owner again. A failure is harmless, because the
+	// token works only once.
 	_ = osfile.Restrict(c.Invitation)
 	dir, err := filepath.Abs(cmp.Or(c.Dir, filepath.Join(filepath.Dir(c.Invitation), inv.Name)))
 	if err != nil {
@@ -231,8 +232,8 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	return err
 }
 
-// dialect takes the invitation's format options (d) and clears each option that a flag overrides.
-// The table then adopts the flags' values on the first import.
+// dialect returns the invitation's format options (d) without those that the user has also set with
+// a flag. For the cleared options, the node's table saves the flags' values on the first import.
 func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""
@@ -254,7 +255,9 @@ func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 func (c *JoinCommand) saveDefaultNode(m *member) (flag string) {
 	flag = " --config " + cli.ShellQuote(m.configPath())
 	if folder, err := upfolder.Find(); err != nil || folder != "" && c.Context == "" {
-		return flag // in a choir up directory, commands default to its shops
+		// Inside a choir up directory, commands select one of that directory's shops by default, so
+		// the user must pass --config to select the joined node.
+		return flag
 	}
 	if err := localnode.RememberConfig(c.ContextFlag, m.configPath()); err != nil {
 		return flag

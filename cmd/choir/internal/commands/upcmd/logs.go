@@ -46,8 +46,9 @@ func (l *logFile) Write(line []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if info, err := l.file.Stat(); l.file == nil || err == nil && info.Size() >= l.limit {
-		_ = l.file.Close()                       // Windows cannot rename an open file
-		_ = osfile.Rename(l.path, l.path+".old") // on failure, the next write retries
+		_ = l.file.Close() // Windows cannot rename an open file
+		// If the rename fails, the file is still too large, so the next write tries again.
+		_ = osfile.Rename(l.path, l.path+".old")
 		if err := l.open(); err != nil {
 			return 0, err
 		}

@@ -136,7 +136,8 @@ func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 
 // warnAboutUnlistedNodes warns about nodes whose shops have been removed from shops.yaml.
 func (d *deployment) warnAboutUnlistedNodes() {
-	configs, _ := fs.Glob(os.DirFS(d.folder.Path("nodes")), "*.yaml") // the pattern is well-formed
+	// Glob fails only for a malformed pattern.
+	configs, _ := fs.Glob(os.DirFS(d.folder.Path("nodes")), "*.yaml")
 	for _, config := range configs {
 		name := strings.TrimSuffix(config, ".yaml")
 		left, _ := node.HasLeft(d.folder.Path("nodes", name))
@@ -172,7 +173,8 @@ func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
 		return err
 	}
 	cfg := s.config.Config()
-	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", "" // open no ports; the node is only inspected
+	// The node is opened here only to inspect it, so it must not listen on any port.
+	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", ""
 	n, err := node.New(cfg, s.deps)
 	had := d.state.Shops[s.Name]
 	switch {
@@ -189,12 +191,14 @@ func (d *deployment) prepareNode(ctx context.Context, s *shop) error {
 	case err != nil:
 		return err
 	}
-	status, _ := n.Status() // errors affect only fields that are not used here
+	// Ignore the error, which affects only parts of the status that are not used here.
+	status, _ := n.Status()
 	s.initial = contentsOf(n, status, d.schema.Name)
 	if err := n.Close(); err != nil || clock.Now().Before(status.CertificateExpires) {
 		return err
 	}
-	// only warn, as the node can still serve predictions
+	// The node's certificate has expired, so enrol the node again. A failure is only a warning,
+	// because the node can still serve predictions.
 	if err := d.enrol(ctx, s); err != nil && ctx.Err() == nil {
 		d.warn(fmt.Errorf("the certificate of node %s has expired: %w", s.Name, err))
 	}

@@ -53,7 +53,8 @@ func listenAddressFor(address string) string {
 	return ":" + port
 }
 
-// setKeys applies yamlfile.SetKeys to a file.
+// setKeys sets top-level keys in the YAML file at path, and preserves all other lines. An empty
+// value removes its key.
 func setKeys(path string, values map[string]string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -24,14 +24,18 @@ import (
 // protectionGap describes privacy protection that job.yaml specifies but a submitted job lacks. The
 // zero value means that nothing is missing.
 type protectionGap struct {
-	what        string
-	needsNewJob bool // a job update cannot add this protection
+	what string
+	// needsNewJob is true if the missing protection cannot be added by updating the job, so a new
+	// job must be submitted.
+	needsNewJob bool
 }
 
 // gapBetween compares a job's current privacy settings (has) with the required settings (want), and
 // returns the protection that is missing.
 func gapBetween(has, want fedavg.Privacy) protectionGap {
-	const rounding = 0.999 // tolerance, as epsilon may be derived from the noise level
+	// Comparisons of epsilon allow for a small rounding error, because epsilon may have been
+	// computed from the noise level.
+	const rounding = 0.999
 	hasMasks, wantMasks := mechanism.MasksOf(has), mechanism.MasksOf(want)
 	switch {
 	case !want.Protects():
@@ -66,16 +70,18 @@ func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	}
 	gap := gapBetween(has.Privacy, d.privacy)
 	if s.Name == d.jobOnDisk.Name && d.state.Job == d.jobOnDisk && s.Update != nil &&
-		s.Update.Waits == "" && !gap.needsNewJob { // the job's next round will use the file's settings
+		s.Update.Waits == "" && !gap.needsNewJob {
+		// The job has already been updated from the current job.yaml, and the update takes effect
+		// before its next round. No protection is missing in that case.
 		return protectionGap{}, nil
 	}
 	return gap, nil
 }
 
-// pauseBeforeStart pauses jobs with weaker protection than job.yaml specifies, before an overdue
-// run can start. It waits only briefly for the coordinators. Giving up is safe, because no round
-// can open while a majority of them is unavailable. It ignores errors, because the train method
-// retries and reports them.
+// pauseBeforeStart pauses jobs that have weaker privacy protection than job.yaml specifies, before
+// an overdue run can start. It gives up if the coordinators do not respond soon. That is safe,
+// because no round can start while a majority of the coordinators is unavailable. It ignores
+// errors, because deployment.train later tries again and reports any error.
 func (d *deployment) pauseBeforeStart(ctx context.Context) {
 	if d.state.Job == d.jobOnDisk || !d.requiresProtection() {
 		return
@@ -87,9 +93,9 @@ func (d *deployment) pauseBeforeStart(ctx context.Context) {
 	}
 }
 
-// pauseWeakerJobs pauses the jobs that correspond to job.yaml and have weaker protection than it
-// specifies. The corresponding jobs are those with the file's current or previous job name, and
-// recurring jobs that train the same model.
+// pauseWeakerJobs pauses jobs that have weaker privacy protection than job.yaml specifies. It
+// checks the job that job.yaml names now, the job that it named previously, and all recurring jobs
+// that train the same model.
 func (d *deployment) pauseWeakerJobs(ctx context.Context, f *client.Federation) error {
 	if !d.requiresProtection() {
 		return nil

@@ -20,15 +20,19 @@ type nodeContents struct {
 	trained bool // the node has sent updates
 
 	// The following fields describe the job's table.
-	files        []string // digests of the imported files
-	importedFile bool     // true even if the rows were later deleted, erased or expired
-	importedRows bool     // like importedFile, but also counts batches and feedback
+	files []string // digests of the imported files
+	// importedFile is true if a file was ever imported into the table, even if its rows were later
+	// deleted, erased or expired.
+	importedFile bool
+	// importedRows is true if the table has ever received rows, whether from a file, a batch of
+	// rows or feedback on predictions.
+	importedRows bool
 }
 
 func contentsOf(n *node.Node, status *node.Status, table string) nodeContents {
 	s := nodeContents{tables: status.Tables, trained: len(status.Sent) > 0}
 	held, err := n.Tables().Find(table)
-	if err != nil { // the table is missing or damaged; s.tables shows which
+	if err != nil { // The job's table is missing or damaged. The caller can tell which from s.tables.
 		return s
 	}
 	imports, log := held.List(), held.ImportLog()
@@ -42,17 +46,18 @@ func contentsOf(n *node.Node, status *node.Status, table string) nodeContents {
 	return s
 }
 
-// reconcile updates a shop's entry in up.json to match the node's actual contents, and returns the
-// entry. The schema argument is the digest of the schema file.
+// reconcile compares a shop's entry in up.json (the record of what choir up has imported) with the
+// data that the shop's node really has. It returns the corrected entry. The schema argument is the
+// digest of the schema file.
 func (d *deployment) reconcile(s *shop, schema string) (importState, error) {
 	recorded, listed := d.state.Shops[s.Name]
 	had, tables := recorded, s.initial.tables
 	damaged := slices.IndexFunc(tables, func(t store.Table) bool { return t.Damaged != "" })
 	switch {
 	case slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == d.schema.Name }):
-		// The table exists, but it may only be the empty replacement for a lost table. Treat it as
-		// lost if no file was ever imported into it, and up.json either marks it as lost or has no
-		// entry for the shop.
+		// The job's table exists, but it may be an empty table that replaced a lost one. This is
+		// suspected if up.json marks the table as lost or has no entry for the shop. The table then
+		// counts as lost until a file is imported into it.
 		if had.Lost && s.initial.importedFile && !slices.Contains(s.initial.files, had.Rows) {
 			d.warn(d.refilledTableWarning(s))
 		}
@@ -88,8 +93,8 @@ func (d *deployment) lostTableWarning(s *shop) error {
 		"--node %s BACKUP. If you have no backup, restart choir up with --reimport %[1]s", s.Name))
 }
 
-// refilledTableWarning returns the final warning about a lost table, which is shown once other
-// files have been imported into it.
+// refilledTableWarning returns the warning for a table that was lost and has since received other
+// files, but not the shop's own data file. The warning is shown only once.
 func (d *deployment) refilledTableWarning(s *shop) error {
 	err := fmt.Errorf("shop %s: the table was lost. Other files have been imported since then, but "+
 		"%s has not been imported again. Unless you have restored a backup, the earlier rows are "+

@@ -32,7 +32,8 @@ func (s *shop) status() *node.Status {
 	if s.node == nil {
 		return nil
 	}
-	status, _ := s.node.Status() // errors affect only fields that callers do not use
+	// Ignore the error, which affects only parts of the status that the callers do not use.
+	status, _ := s.node.Status()
 	return status
 }
 
@@ -111,7 +112,9 @@ func (d *deployment) checkNotLeft(s *shop) error {
 
 // warnAboutRevoked warns about running nodes that the federation has revoked.
 func (d *deployment) warnAboutRevoked(ctx context.Context) {
-	if d.operator == nil { // no coordinator responded, which start-up has already reported
+	// There is no connection, because no coordinator responded during start-up. That has already
+	// been reported.
+	if d.operator == nil {
 		return
 	}
 	nodes, err := d.operator.Nodes(ctx)

@@ -19,14 +19,16 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// upState is the content of up.json. It records those actions of earlier choir up runs that cannot
-// be derived from the coordinator or the nodes. If the file is missing, choir up applies the schema
-// and the job again, but does not import into tables that have already been used.
+// upState is the content of up.json, in which choir up records what it did at earlier starts. The
+// file holds only facts that cannot be read from the coordinator or the nodes. If it is missing,
+// choir up applies the schema and the job again, but does not import into tables that have already
+// been used.
 type upState struct {
 	// Addresses lists every address that the coordinator has had. Nodes may still use old ones.
 	Addresses []string `json:"addresses"`
-	// Opened is true once --address has been used. The port is then fixed, because other machines
-	// may depend on it.
+	// Opened is true if choir up has ever been run with --address, which lets other machines
+	// connect. The coordinator's port must not change after that, because those machines may depend
+	// on it.
 	Opened bool                   `json:"opened,omitempty"`
 	Shops  map[string]importState `json:"shops"`
 	Job    appliedJob             `json:"job"`
@@ -40,22 +42,23 @@ type upState struct {
 // that up.json was lost.
 type importState struct {
 	Schema string `json:"schema"`
-	// Rows is the digest of the data file and its row filter, as recorded in the table's list of
-	// imports.
+	// Rows identifies the rows that were last imported. It is a digest of the data file together
+	// with the filter that selects the shop's rows. The table's list of imports records the same
+	// digest.
 	Rows string `json:"rows"`
 	// Read holds the format options that shops.yaml had at the time of the import.
 	Read dialects.Options `json:"read,omitzero"`
-	// File and Imported are set if several shops share the data file. File is the digest of the
-	// file alone, without the row filter. Imported lists all filter values whose rows have been
-	// imported.
+	// File and Imported are set only if several shops share the data file, so that a filter on one
+	// column selects each shop's rows. File is the digest of the file alone. Imported lists the
+	// values of that column whose rows have been imported.
 	File     string          `json:"file,omitempty"`
 	Imported *readers.Filter `json:"imported,omitempty"`
 	// Lost is true if the table was lost and has not yet been restored or refilled by an import.
 	Lost bool `json:"lost,omitempty"`
 }
 
-// unknownRows is the value of importState.Rows if up.json was lost after the node had imported
-// rows.
+// unknownRows replaces the digest in importState.Rows when choir up cannot tell which file a node
+// has imported. This happens if up.json was lost after the import.
 const unknownRows = "unknown"
 
 // appliedJob is the job that was last submitted or updated, with the digest of its files.

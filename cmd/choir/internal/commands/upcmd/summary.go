@@ -26,9 +26,11 @@ type summary struct {
 	// RootKey is the path of the root key. It is omitted once the key has been moved away.
 	RootKey string `json:"root_key,omitempty"`
 
-	opened         bool
-	combined       bool   // the shops share one file
-	continuableJob string // job name, if choir job continue can start its next run
+	opened   bool
+	combined bool // true if the shops share one data file
+	// continuableJob is the job's name if choir job continue can start the job's next run early.
+	// Otherwise it is empty.
+	continuableJob string
 }
 
 type nodeLine struct {
@@ -99,7 +101,9 @@ func urlOf(file localnode.File) string {
 }
 
 func (d *deployment) startConsole(ctx context.Context) (url string, err error) {
-	if d.operator == nil { // no coordinator responded, which start-up has already reported
+	// There is no connection, because no coordinator responded during start-up. That has already
+	// been reported.
+	if d.operator == nil {
 		return "", nil
 	}
 	p := console.New(d.operator)
@@ -174,7 +178,9 @@ func (s summary) printNext(b *bytes.Buffer) {
 	if len(s.Nodes) > 0 {
 		node := " --node " + s.Nodes[0].Name
 		predictAt, importAt := "", node
-		if len(s.NotStarted) > 0 { // the default shop may not be running
+		// Some nodes did not start, and the default node may be one of them. The suggested command
+		// therefore names a running node.
+		if len(s.NotStarted) > 0 {
 			predictAt = node
 		}
 		if s.combined {

@@ -11,7 +11,7 @@ import (
 // component fails, the supervisor stops all of them.
 type supervisor struct {
 	fail    context.CancelCauseFunc
-	stops   []func() // each stops a component and waits for it to exit
+	stops   []func() // Each function stops one component and waits for it to exit.
 	closers []io.Closer
 }
 
@@ -29,7 +29,9 @@ func (p *supervisor) run(ctx context.Context, start func(context.Context) error)
 		stop()
 	}
 	for _, c := range p.closers {
-		_ = c.Close() // ignore errors: these are logs, or listeners that may already be closed
+		// Errors are ignored, because c is either a log file or a listener that may already be
+		// closed.
+		_ = c.Close()
 	}
 	if ctx.Err() != nil {
 		return nil

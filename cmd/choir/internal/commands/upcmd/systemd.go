@@ -85,12 +85,15 @@ func (m *member) writeUnit() (path, steps string, err error) {
 			"--config %s",
 			cli.ShellQuote(program), cli.ShellQuote(m.configPath())), nil
 	}
-	// systemd reads the environment file as root, so install a copy that the node cannot replace.
+	// Proxy settings reach the service through an environment file, which systemd reads as root.
+	// The user is therefore told to install a copy in /etc/choir, where the node cannot replace it.
 	name, steps := "choir-node-"+m.Name, "run:\n"
 	installed := "/etc/choir/" + name + ".env"
 	environmentFile := "-" + installed // the "-" makes the file optional
 	if variables := proxyVariables(); variables != "" {
-		own := filepath.Join(m.config.Dir, "proxy.env") // stored with the keys, so git ignores it
+		// Write the proxy settings to the directory that holds the node's keys, because git ignores
+		// that directory.
+		own := filepath.Join(m.config.Dir, "proxy.env")
 		if err := seal.WriteFile(own, []byte(variables)); err != nil {
 			return "", "", err
 		}
@@ -122,7 +125,9 @@ func (m *member) unit(program, environmentFile string, uid int) []byte {
 		folders = append(folders, filepath.Join(home, ".cache"))
 	}
 	capabilities := ""
-	if uid == 0 { // root (sudo choir join) may need access to another user's home directory
+	// After sudo choir join, the service runs as root, but its files may be in another user's home
+	// directory. Keep the capability that gives root access to them.
+	if uid == 0 {
 		capabilities = "CAP_DAC_OVERRIDE CAP_NET_BIND_SERVICE"
 	}
 	return fmt.Appendf(nil, unitTemplate, m.Name, uid, quoteUnitArg(program),
@@ -130,7 +135,8 @@ func (m *member) unit(program, environmentFile string, uid int) []byte {
 		environmentFile, quoteUnitPaths(folders), privateTmp, capabilities)
 }
 
-// isTemporary reports whether PrivateTmp would hide a path.
+// isTemporary reports whether a path is under /tmp or /var/tmp. The systemd option PrivateTmp would
+// hide such a path from the service.
 func isTemporary(path string) bool {
 	resolved, _ := filepath.EvalSymlinks(path) // empty if the path does not exist
 	return slices.ContainsFunc([]string{path + "/", resolved + "/"}, func(p string) bool {

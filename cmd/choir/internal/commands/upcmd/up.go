@@ -75,7 +75,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 		return err
 	}
 	defer unlock()
-	if err := d.readJob(ctx); err != nil { // may be slow, so the directory is locked first
+	// Reading the job may be slow, so it is done only after the directory has been locked.
+	if err := d.readJob(ctx); err != nil {
 		return err
 	}
 	d.signalStarted = started
@@ -130,7 +131,9 @@ func (c *Command) start(ctx context.Context, d *deployment) error {
 		return err
 	}
 	d.warnAboutHashedTexts()
-	if len(d.nodesNotServing()) == 0 { // serving predictions does not need the coordinator
+	// If every running node already serves the model, unblock the commands that are waiting for
+	// start-up. Predictions do not need the coordinator.
+	if len(d.nodesNotServing()) == 0 {
 		d.signalStarted()
 	}
 	jobStatus, err := d.train(ctx)
