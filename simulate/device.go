@@ -17,8 +17,8 @@ type device struct {
 }
 
 // drawDevice chooses a node's speed, bandwidth and time zone at random. It always draws the same
-// random numbers, even those that no setting uses, so that changing one setting does not affect the
-// others.
+// sequence of random numbers, whichever settings are in use. Changing the speed settings, for
+// example, therefore does not change the node's time zone.
 func (s *FleetSettings) drawDevice(seed uint64, name string) (d device) {
 	rng := rand.New(rand.NewPCG(seeds.Derive("choir/device/v1", seed, name, 0), 0))
 	speed, bandwidth := math.Exp(s.Speed.Spread*rng.NormFloat64()),
@@ -46,7 +46,9 @@ func (s *FleetSettings) speedFactor(x float64) float64 {
 	return 1
 }
 
-// inverseOrZero returns 1/v, or 0 if v is 0, so that an unset rate costs no time.
+// inverseOrZero converts a rate, such as bytes per second, to seconds per unit by returning 1/v. A
+// rate of 0 means that the rate is not configured. The result is then 0, so the operation takes no
+// simulated time.
 func inverseOrZero(v float64) float64 {
 	if v == 0 {
 		return 0

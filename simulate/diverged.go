@@ -12,9 +12,10 @@ import (
 	"choir.example/model"
 )
 
-// A run diverges in the first round that yields no usable model: local training or the server step
-// overflows, or the test loss explodes. That round is discarded, and the result covers the earlier
-// rounds.
+// A run diverges when a round produces no usable model. This happens if the numbers overflow in
+// local training or in the server step, which computes the new model from the updates. It also
+// happens if the test loss explodes. The diverged round is discarded, and the result covers only
+// the earlier rounds.
 
 // roundError is the error of a round that produced no model and so ended the run.
 type roundError struct {
@@ -43,7 +44,9 @@ func (r *Result) recordDivergence(err error) {
 		return
 	}
 	if round := (*roundError)(nil); errors.As(err, &round) && errors.Is(round, model.ErrDiverged) {
-		err = round // drop any errors that were joined to it
+		// Report only the error of the diverged round, without any other errors that were joined to
+		// it.
+		err = round
 	}
 	r.Diverged, r.ServerDiverged = err.Error(), errors.Is(err, fedavg.ErrServerDiverged)
 }
@@ -60,8 +63,10 @@ func (r *Result) Err() error {
 
 // savedDivergence is the serialisable form of a divergence error.
 type savedDivergence struct {
-	Text   string `json:"text"`
-	Server bool   `json:"server"` // true if the server step diverged
+	Text string `json:"text"`
+	// Server is true if the divergence occurred while the updates were being combined into the new
+	// model.
+	Server bool `json:"server"`
 }
 
 func (e *savedDivergence) Error() string { return e.Text }
@@ -79,8 +84,9 @@ type failedStep struct {
 	Why   savedDivergence `json:"why"`
 }
 
-// saveFailedStep saves the error of a server step that diverged. It ignores write errors: at worst,
-// a run that is interrupted immediately afterwards has to be restarted from scratch.
+// saveFailedStep saves the error to a file if a round diverged while the coordinators were
+// computing the new model. It ignores write errors. At worst, a run that is interrupted immediately
+// afterwards has to be restarted from scratch.
 func (s *runDir) saveFailedStep(round int, err error) {
 	if s.testbed == "" || !errors.Is(err, model.ErrDiverged) {
 		return

@@ -38,7 +38,7 @@ type Validation struct {
 	Loss  float64  `json:"loss"`
 }
 
-// bestRoundState tracks the validation results and the best round of a trial. It is saved in
+// bestRoundState tracks a run's validation results and its best round so far. It is saved in
 // snapshots.
 type bestRoundState struct {
 	// Curve has one validation result for each round so far. The last result is not used for
@@ -49,17 +49,20 @@ type bestRoundState struct {
 	Models struct {
 		Best, Last []float32
 	} `json:"models"`
-	// Blind is true if the last point of Curve has no evaluation. This happens under secure
-	// aggregation when no fixed set reported one.
+	// Blind is true if no node's evaluation is available for the latest round in Curve. Under
+	// secure aggregation, evaluations are summed only over complete fixed sets of nodes, and a
+	// round may have no complete set.
 	Blind bool `json:"blind,omitempty"`
 }
 
 // validator evaluates models on the nodes' validation examples.
 type validator struct {
 	bestRoundState
-	sets    []validationSet // by node
-	sampler *cohortSampler  // runs one round ahead of the trial's sampler
-	fixed   [][]string      // the nodes' fixed sets, if updates are masked
+	sets []validationSet // validation examples of each node, by node index
+	// sampler selects the nodes that evaluate a model. A model is evaluated by the next round's
+	// nodes, so this sampler is one round ahead of the sampler that is used for training.
+	sampler *cohortSampler
+	fixed   [][]string // the nodes' fixed sets, if updates are masked
 }
 
 // roundComparisonKey returns the key of the setting that requires per-round validation, or "" if
@@ -100,8 +103,9 @@ func (t *trial) setUpValidator() (err error) {
 	return err
 }
 
-// validate evaluates a model on the validation examples of a later round's nodes. The params
-// argument is the model, made is the round that produced it, and round is the later round.
+// validate returns the validation metrics of a model. The model has the parameters params, and was
+// produced in the round whose number is in the argument named made. It is evaluated on the
+// validation examples of the nodes that participate in the given round, which is a later one.
 func (t *trial) validate(
 	ctx context.Context, made uint64, params []float32, round int,
 ) (_ stopping.Point, blind bool, err error) {
@@ -140,15 +144,18 @@ func (t *trial) validate(
 	return point, blind, err
 }
 
-// compareRound updates the best round as coordinators do when a round closes, and reports whether
-// training should stop.
+// compareRound is called after each round. It compares the previous round's validation result with
+// the best result so far, as coordinators do, and then evaluates the new model. It reports whether
+// training should stop early.
 func (t *trial) compareRound(ctx context.Context, round int, params []float32) (bool, error) {
 	v := t.validator
 	if v == nil {
 		return false, nil
 	}
 	n := len(v.Curve)
-	if v.Blind { // a missing evaluation does not count as a round without improvement
+	// No evaluation of the previous round is available. Drop that round from the curve, so that
+	// early stopping does not treat it as a round without improvement.
+	if v.Blind {
 		v.Curve = v.Curve[:n-1]
 	} else if n > 0 && v.Curve[n-1].Examples > 0 {
 		switch better, comparable := t.stop.Compare(t.task(), v.Curve[n-1], v.Best); {

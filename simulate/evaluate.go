@@ -105,8 +105,9 @@ func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 	task.LeaveOut(out, task.RuledOut(evalTask, t.data.TestHas))
 	values, err := evalTask.Score(out, set.Y)
 	if err != nil || p.Err() != nil {
-		// Ignore a scoring error caused by non-finite outputs, which earlier rounds have already
-		// reported.
+		// Scoring fails if the model's outputs are not finite. That problem was already reported
+		// during training, so omit the metrics and return only the predictor's error, if there is
+		// one.
 		return nil, p.Err()
 	}
 	all := map[string]float64{}
@@ -122,9 +123,9 @@ func (t *trial) finalMetrics(ctx context.Context) (map[string]float64, error) {
 	return all, nil
 }
 
-// meanOverOwners returns the macro average of the task's primary metric over the owners of the
-// examples, so small owners count as much as large ones. It skips owners for whom the metric is
-// undefined.
+// meanOverOwners computes the task's primary metric separately for each row owner, and returns the
+// unweighted mean. An owner with few examples therefore has as much influence as an owner with
+// many. Owners for whom the metric is undefined are skipped.
 func meanOverOwners(evalTask task.Task, out, y []float32, owners []int32) (mean float64, ok bool) {
 	width := len(out) / len(y)
 	outs, ys := map[int32][]float32{}, map[int32][]float32{}
@@ -165,7 +166,9 @@ func (t *trial) atChanceLevel(metrics map[string]float64) bool {
 func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes int) float64 {
 	set, target := &t.data.Test, a.Target()
 	n := set.Len()
-	parts := make([][2]int, numChunks(n)) // successes, and examples of other classes
+	// Each chunk of examples gets two counters: the number of successful attacks, and the number of
+	// examples outside the target class.
+	parts := make([][2]int, numChunks(n))
 	t.forEachChunk(n, func(i, from, to int) {
 		x := slices.Clone(t.data.TestFeatures(from, to))
 		for e := range to - from {
@@ -190,8 +193,9 @@ func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes in
 	return float64(hit) / float64(max(all, 1))
 }
 
-// score is like scoreAll, but also supports numeric labels, for which the task defines what counts
-// as correct.
+// score returns the number of correct predictions among the given examples, and the sum of the
+// examples' losses. It supports both class labels and numeric labels. For numeric labels, the
+// model's task defines which predictions are correct.
 func (t *trial) score(out []float32, width int, y []float32) Measured {
 	if t.data.LabelKind() != schemas.Numeric {
 		return scoreAll(out, width, y)

@@ -40,8 +40,8 @@ func (t *trial) appendFeatures(x []float32, example int32) []float32 {
 	return x
 }
 
-// needsMatrix reports whether the experiment requires all features to be computed in advance rather
-// than per batch.
+// needsMatrix reports whether the features of all examples must be computed before training starts.
+// Otherwise, they can be computed for one batch at a time.
 func (t *trial) needsMatrix() bool {
 	return t.result.Fidelity == System || t.exp.Privacy.Protects()
 }

@@ -28,9 +28,11 @@ type TrainerSettings = node.TrainerConfig
 // which can train on behalf of any node.
 type trainerPool struct {
 	initialParams *model.Model
-	runningStats  []model.Range // see fedavg.Settings
-	programs      []*trainer.Program
-	settings      []byte // the experiment's trainer settings as JSON; nil if there are none
+	// runningStats lists the ranges of model parameters that hold running statistics. See
+	// fedavg.Settings.Running.
+	runningStats []model.Range
+	programs     []*trainer.Program
+	settings     []byte // the experiment's trainer settings as JSON; nil if there are none
 
 	statesLost bool // true if the run was resumed without the nodes' trainer states
 
@@ -125,7 +127,8 @@ func (t *trial) setUpTrainers() error {
 	}
 	t.trainers = &trainerPool{initialParams: first, runningStats: s.Running, states: nodeStates{}}
 	if len(t.exp.Settings) > 0 {
-		// invalid settings are rejected when the algorithm is built
+		// The encoding error can be ignored here, because invalid settings are rejected when the
+		// algorithm is built.
 		t.trainers.settings, _ = json.Marshal(t.exp.Settings)
 	}
 	// The pool already uses all cores, so limit each process to one thread.
@@ -149,7 +152,8 @@ func (p *trainerPool) program(worker int) *trainer.Program {
 func (p *trainerPool) close() {
 	if p != nil {
 		for _, program := range p.programs {
-			_ = program.Close() // at worst, temporary files are left behind
+			// Ignore the error. At worst, the trainer process leaves temporary files behind.
+			_ = program.Close()
 		}
 	}
 }
@@ -162,11 +166,12 @@ func (t *trial) initialParams() []float32 {
 	return t.algorithm.Initial(t.data.Statistics, t.cfg.Seed)
 }
 
-// serverIndex represents the server in functions that take a node index.
+// serverIndex is passed instead of a node index when work is not done on behalf of any node, for
+// example when the global model is evaluated.
 const serverIndex = -1
 
-// withSession opens a session on the trainer process p for the given model parameters and node, and
-// passes the session to the use callback.
+// withSession opens a session on the trainer process p for the given model parameters and node. It
+// passes the session to the callback, and closes the session when the callback returns.
 func (t *trial) withSession(
 	p *trainer.Program, params []float32, node int, round uint64, use func(*trainer.Session) error,
 ) error {

@@ -70,13 +70,15 @@ func (p *trainerPool) rejectStates(why error) {
 	}
 }
 
-// statesMarker is the name of an empty file in testbedDir. If the file exists, the run's nodes save
-// their trainer state. After an interruption, they can then train again from the last saved state.
+// statesMarker is the name of an empty marker file in a run's directory, under testbedDir. The file
+// shows that the run's nodes save their trainers' state to disk, so that they can continue from
+// that state after an interruption.
 const statesMarker = "trainer-states"
 
-// checkRunDir writes the statesMarker file to a new run directory, if the experiment runs real
-// nodes (fidelity: system). If a resumed run's directory lacks that file, the trainer states were
-// not saved, so checkRunDir makes stateful trainers fail.
+// checkRunDir checks that trainers can be resumed in an experiment that runs real nodes (fidelity:
+// system). For a new run, it writes a marker file, which shows that the nodes save their trainers'
+// state. If a resumed run has no marker file, that state was never saved. Training then fails if
+// the trainer turns out to keep state between rounds.
 func (p *trainerPool) checkRunDir(dir *runDir) error {
 	if p == nil || dir.testbed == "" {
 		return nil
@@ -106,7 +108,8 @@ func (s nodeStates) encode() (sizes map[int]int, parts [][]byte) {
 	return sizes, parts
 }
 
-// splitStates splits a snapshot's body into the node states at its end and the rest.
+// splitStates separates the nodes' trainer states, which are stored at the end of a snapshot's
+// body, from the bytes before them. The sizes map gives the length of each node's state.
 func splitStates(body []byte, sizes map[int]int) (rest []byte, _ nodeStates, _ error) {
 	if sizes == nil {
 		return body, nil, nil

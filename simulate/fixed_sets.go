@@ -11,11 +11,12 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A masked job sums evaluations only over complete, fixed sets of nodes. An experiment forms these
-// sets at its start, like a job in which all nodes participate in the statistics round.
+// A masked job divides its nodes into fixed sets, and uses a node's evaluation only if all members
+// of the node's set have sent theirs. An experiment forms these sets once, at its start. This
+// matches a job in which all nodes participate in the statistics round.
 
-// formSets divides all nodes into fixed sets. The validates argument maps each node's name to
-// whether the node has validation examples.
+// formSets divides all nodes into fixed sets, whose masked evaluations are always summed together.
+// Its argument has an entry for each node name, which is true if the node has validation examples.
 func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string, _ error) {
 	var nodes []*secagg.Announcement
 	for name, has := range validates {
@@ -40,9 +41,10 @@ func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string,
 
 func (plainAggregator) formSets(map[string]bool) ([][]string, error) { return nil, nil }
 
-// withholdPartialSets clears the evaluations of nodes whose fixed set is incomplete, which means
-// that a member has no evaluation. It returns the losses of the complete sets; the blind result is
-// true if there are none. If the sets argument is nil, it changes nothing.
+// withholdPartialSets simulates how secure aggregation treats evaluations. If any member of a fixed
+// set has no evaluation, it clears the evaluations of all members of that set. It returns the
+// summed loss of each complete set. Its second result is true if no set is complete. If the list of
+// sets is nil, it changes nothing.
 func withholdPartialSets(
 	sets [][]string, nodes []participant, each []model.Evaluation,
 ) (losses map[string]stopping.SetLoss, blind bool) {
@@ -71,9 +73,9 @@ func withholdPartialSets(
 	return losses, len(losses) == 0
 }
 
-// sampleSets samples n of the available nodes by selecting whole fixed sets, as a job does. If
-// whole sets do not add up to exactly n nodes, it fills the cohort with individual nodes, whereas a
-// job would invite one more set.
+// sampleSets samples a cohort of n available nodes. As a real job does, it selects whole fixed sets
+// of nodes. If those sets contain fewer than n nodes, it adds individual nodes to reach n. A real
+// job would invite one more whole set instead.
 func sampleSets(sets [][]string, seed uint64, there []string, n int) []string {
 	free := slices.Sorted(slices.Values(there))
 	cohort := jobspec.Sets{Fixed: sets, MinSize: secagg.MinGroup}.Sample(seed, free, n, n)
@@ -95,9 +97,9 @@ func (t *trial) fixedSets() [][]string {
 	return t.validator.fixed
 }
 
-// groupsAreSets reports whether each secure aggregation group of a round is exactly one fixed set.
-// This is the case if the round is masked, its updates are counts rather than parameter deltas, and
-// there is no differential privacy.
+// groupsAreSets reports whether a round uses the nodes' fixed sets as its secure aggregation
+// groups. This is the case in a masked round without differential privacy, if the nodes send counts
+// rather than changes to the model's parameters.
 func (t *trial) groupsAreSets(round int) bool {
 	return t.masks().On && !t.exp.Privacy.Protects() &&
 		updatecodec.Training(t.algorithm, uint64(round)).Tally != nil

@@ -10,9 +10,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// reserveExamples removes examples from the nodes' training data for two purposes. The server gets
-// the unlabelled or labelled examples that it needs, and each node holds out examples for
-// evaluating personal models.
+// reserveExamples removes examples from the nodes' training data for two purposes. Some strategies
+// and robust aggregation rules need examples on the coordinators' side. In addition, each node may
+// hold out examples on which its personal model is evaluated.
 func (t *trial) reserveExamples() error {
 	if err := t.reservePublic(); err != nil {
 		return err
@@ -23,7 +23,8 @@ func (t *trial) reserveExamples() error {
 	return t.holdOut()
 }
 
-// reservePublic gives the server the unlabelled inputs that its strategy needs.
+// reservePublic moves a fraction of the nodes' examples, without their labels, to the coordinators'
+// side. It does so only if the strategy requires public inputs.
 func (t *trial) reservePublic() error {
 	share, needed := t.exp.Data.Public, t.algorithm.Strategy.Needs().Public
 	switch {
@@ -52,8 +53,8 @@ func (t *trial) reservePublic() error {
 	return nil
 }
 
-// reserveRoot gives the server trusted, labelled examples (the root data set), if the robust
-// aggregation rule needs them.
+// reserveRoot moves some labelled examples from the nodes to the coordinators' side, if the robust
+// aggregation rule needs trusted examples. These examples are called the root data set.
 func (t *trial) reserveRoot() (err error) {
 	if !t.algorithm.Trusts() {
 		return nil
@@ -68,8 +69,7 @@ func (t *trial) reserveRoot() (err error) {
 }
 
 // takeExamples removes n random examples from the nodes and returns them. It returns an error if a
-// node would have no examples left. The path and value arguments name the responsible setting in
-// that error.
+// node would have no examples left. That error blames the setting with the given path and value.
 func (t *trial) takeExamples(n int, domain, path string, value any) (examples []int32, err error) {
 	taken := randomMask(t.data.Train.Len(), n, seeds.Derive(domain, t.cfg.Seed, "", 0))
 	var nodes [][]int32

@@ -34,8 +34,8 @@ func Inputs(x Experiment, cfg RunConfig) (map[string]string, error) {
 	return digests, nil
 }
 
-// inputDigests returns the digests of the trial's data, initial model and trainer. It returns nil
-// if the trial has no such inputs.
+// inputDigests returns the digests of the run's data, initial model and trainer. It returns nil if
+// the run has no such inputs.
 func (t *trial) inputDigests() (_ map[string]string, err error) {
 	digests := map[string]string{}
 	if own := t.exp.Own.Data; own != nil {
@@ -81,9 +81,9 @@ func writeDataset(w io.Writer, d *dataset.Dataset) error {
 		d.Natural, d.Tables, d.TestHas, d.TestOwners, d.Schema, d.ValidationHas, d.ValidationOwners})
 }
 
-// recordInputs records the input digests in the result, and refuses to resume a run that started
-// with different inputs. If a run was started without digests, none are recorded when it is
-// resumed, because the inputs of its earlier rounds are unknown.
+// recordInputs records the digests of the run's inputs, such as its data, in the result. It refuses
+// to resume a run whose inputs have changed. If a resumed run originally recorded no digests,
+// recordInputs records none either, because the inputs of the earlier rounds are unknown.
 func (t *trial) recordInputs() error {
 	now, err := t.inputDigests()
 	if err != nil {

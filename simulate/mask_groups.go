@@ -32,8 +32,9 @@ func (plainAggregator) dropoutStep(uint64, string) string       { return "" }
 func (plainAggregator) resolveGroups(*participation) error      { return nil }
 func (plainAggregator) roundRequirements() (minN, attempts int) { return 1, 1 }
 
-// dropoutStep picks one of the five steps of a masked round uniformly at random. It returns "" for
-// the first step.
+// dropoutStep picks the step of a masked round at which a node drops out. All five steps are
+// equally likely. It returns "" for the first step (keys), which means that the node never responds
+// at all.
 func (*secureAggregator) dropoutStep(seed uint64, name string) string {
 	if i := int(5 * drawUniform("choir/leaves/v1", seed, name, 0)); i < len(stepsAfterKeys) {
 		return stepsAfterKeys[i]
@@ -79,28 +80,31 @@ func (c *secureAggregator) resolveGroups(m *participation) error {
 	return nil
 }
 
-// Leaves reports whether a node drops out of a masked round at the start of a step. It is an
-// optional method of node.Simulation, which nodes call if it exists.
+// Leaves reports whether the experiment makes a node drop out at the start of the given step of a
+// masked round. Nodes call this optional method if their node.Simulation has it.
 func (b *testbed) Leaves(name string, round uint64, step string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return !b.isOver(int(round)) && b.round(int(round)).sampled[name].dropoutStep == step
 }
 
-// roundRequirements allows many attempts per round, because nodes lose their secrets when a run is
-// interrupted and the round must then be retried. It also sets a high minimum cohort size.
-// Otherwise, an interrupted round could continue with only some of its groups instead of being
-// retried.
+// roundRequirements returns the minimum cohort size and the maximum number of attempts per round
+// for a masked experiment.
+//
+// When a run is interrupted, nodes lose their secure aggregation secrets and the round must be
+// retried, so many attempts are allowed. The minimum cohort size is high, so that an interrupted
+// round is retried instead of continuing with only some of its groups.
 func (c *secureAggregator) roundRequirements() (minN, attempts int) {
-	const interruptions = 100 // maximum per round
+	const interruptions = 100 // Each interruption of the run uses up one attempt at the current round.
 	if len(c.expectedUpdates) > 0 {
 		minN = slices.Min(c.expectedUpdates)
 	}
 	return max(minN, c.minGroupSize()), interruptions
 }
 
-// checkMatches returns an error if the real federation's round (r) counted different numbers of
-// groups or updates than the experiment had planned for that round.
+// checkMatches compares a round of the real federation with the experiment's plan for that round.
+// It returns an error if they differ in the number of secure aggregation groups or aggregated
+// updates.
 func (m *participation) checkMatches(r *choirv1.RoundStatus) error {
 	groups, counted, updates := r.Masking.GetGroups(), 0, int(r.Accepted)
 	if len(groups) > 0 {

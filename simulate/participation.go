@@ -16,9 +16,11 @@ import (
 type nodeOutcome int
 
 const (
-	outcomeOnTime  nodeOutcome = iota // the update is aggregated, unless it is lost in a masked round
-	outcomeDropped                    // the node never responds
-	outcomeLate                       // the update, if any, arrives after the round has ended
+	// outcomeOnTime means that the node responds in time. Its update is aggregated, unless secure
+	// aggregation has to exclude it.
+	outcomeOnTime  nodeOutcome = iota
+	outcomeDropped             // the node never responds
+	outcomeLate                // the update, if any, arrives after the round has ended
 )
 
 // sampledNode is a node that was sampled for a round.
@@ -26,22 +28,26 @@ type sampledNode struct {
 	participant
 	nodeOutcome
 	sends bool // true if the node sends an update, even a late one
-	// dropoutStep is the step of a masked round at which the node drops out, after it has sent its
-	// keys. It is "" if the node does not drop out at such a step.
+	// dropoutStep names the step of a masked round at which the node drops out. It is set only if
+	// the node drops out after the first step, in which nodes send their keys. Otherwise, it is
+	// empty.
 	dropoutStep string
-	arrivalTime float64 // seconds after the round started
-	lastRound   int     // last round in which the node was sampled and received the model; 0 if none
+	// arrivalTime is when the node's update arrives, in seconds since the start of the round.
+	arrivalTime float64
+	lastRound   int // last round in which the node was sampled and received the model; 0 if none
 }
 
 // participation records which nodes are sampled for a round and what happens to them. It depends
-// only on the experiment and its seed, so it is the same in both fidelities.
+// only on the experiment and its seed, and not on whether the experiment runs real nodes.
 type participation struct {
 	number     int
 	sampled    []sampledNode // sorted by name
 	skipReason string        // why the round produces no model; empty if it produces one
-	begin, end float64       // times on the virtual clock
+	begin, end float64       // start and end of the round, in simulated seconds
 
-	groups, groupsCounted int   // secure aggregation groups that were formed and unmasked
+	// groups is the number of secure aggregation groups that were formed. groupsCounted is the
+	// number of those groups whose sum could be unmasked.
+	groups, groupsCounted int
 	err                   error // non-nil if the experiment's settings do not allow this round
 }
 
@@ -51,8 +57,9 @@ func (m *participation) counted() []participant {
 	return slices.DeleteFunc(m.trainingNodes(), func(p participant) bool { return p.lost })
 }
 
-// trainingNodes is like counted, but also includes the nodes whose updates are lost in a masked
-// round, for example because their group cannot be unmasked.
+// trainingNodes returns the nodes that train in the round and are not late, or nil if the round is
+// skipped. In a masked round, this includes nodes whose updates are excluded from the sum, for
+// example because their group cannot be unmasked.
 func (m *participation) trainingNodes() (ps []participant) {
 	if m.skipReason != "" {
 		return nil
@@ -80,15 +87,16 @@ func (m *participation) count(f nodeOutcome) (n int) {
 type cohortSampler struct {
 	trial    *trial
 	selector selector
-	// by node index; nil if time is not modelled and all nodes are always available
+	// devices holds the speed, bandwidth and time zone of each node, by node index. It is nil if
+	// the experiment simulates neither durations nor availability.
 	devices     []device
 	payload     payloadSize
 	last        participation
 	lastSampled map[int]int // last round in which each node was sampled, by node index
 }
 
-// newCohortSampler draws each node's device, and rejects a fleet that cannot supply enough updates
-// for a round.
+// newCohortSampler creates a sampler, and chooses each node's speed, bandwidth and time zone at
+// random. It returns an error if the nodes cannot supply enough updates for a round.
 func newCohortSampler(t *trial) (*cohortSampler, error) {
 	c := &cohortSampler{trial: t, payload: payloadSize{t.algorithm.ModelBytes(),
 		t.aggregator.updateBytes()}}
@@ -131,7 +139,7 @@ func (c *cohortSampler) check() error {
 			float64(len(t.parts))/float64(t.cohortSize)-1)
 	}
 	if _, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
-		return nil // the remaining checks apply to synchronous rounds only
+		return nil // The strategy is asynchronous. The remaining checks apply only to synchronous rounds.
 	}
 	if err := t.algorithm.CheckCohort(t.cohortSize); err != nil {
 		return err
@@ -187,7 +195,8 @@ func (c *cohortSampler) minResponseSeconds() float64 {
 	return minN
 }
 
-// round returns the participation of a round, sampling earlier rounds first if necessary.
+// round returns which nodes are sampled for the given round and what happens to them. A round's
+// start time depends on the earlier rounds, so it samples those first if necessary.
 func (c *cohortSampler) round(number int) *participation {
 	if number < c.last.number {
 		c.last = participation{}
@@ -242,11 +251,13 @@ func (c *cohortSampler) available(clock float64) []string {
 	return names
 }
 
-// candidates returns the nodes from which a real federation should sample the round's cohort.
-// Normally these are all available nodes. If a federation would choose a different cohort than the
-// experiment did, only the experiment's cohort is returned, which forces the same choice.
+// candidates returns the nodes that real coordinators should see as available in a round, so that
+// they sample the cohort that the experiment has planned. Normally the coordinators sample in the
+// same way as the experiment, so these are all available nodes. If the coordinators would sample
+// differently, candidates returns only the planned cohort.
 func (c *cohortSampler) candidates(m *participation) (names []string) {
-	// A real federation would form different fixed sets, and therefore sample different nodes.
+	// If nodes are sampled in fixed sets, real coordinators would form different sets than the
+	// experiment did. They would therefore sample a different cohort.
 	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1)
 	if _, same := c.selector.(seedSelector); same && !sets {
 		return c.available(m.begin)
@@ -257,7 +268,8 @@ func (c *cohortSampler) candidates(m *participation) (names []string) {
 	return names
 }
 
-// overSelected returns the number of nodes to sample for a goal, including over-selection.
+// overSelected returns the number of nodes to sample for a round that needs goal updates. It
+// increases the goal by the given over-selection fraction, up to the size of the fleet.
 func overSelected(goal int, over float64, fleet int) int {
 	return min(int(math.Ceil(float64(goal)*(1+over)-1e-9)), fleet)
 }
@@ -270,7 +282,8 @@ func (c *cohortSampler) decideOutcomes(m *participation, goal int, seed uint64) 
 	}
 	arrivals := m.arrivals(seed)
 	for _, d := range arrivals[min(goal, len(arrivals)):] {
-		d.nodeOutcome = outcomeLate // the round has already reached its goal
+		// The round had already received all the updates that it needs when this update arrived.
+		d.nodeOutcome = outcomeLate
 	}
 	arrivals = arrivals[:min(goal, len(arrivals))]
 	took := 0.0
@@ -283,7 +296,8 @@ func (c *cohortSampler) decideOutcomes(m *participation, goal int, seed uint64) 
 	m.skipReason = c.tooFewReason(len(m.sampled), len(arrivals))
 	if len(m.sampled) < max(s.Least, 1) &&
 		!s.Availability.alwaysAvailable() {
-		// other nodes may become available in the next hour
+		// Too few nodes were available. Availability changes every hour, so delay the next round
+		// until the next full hour.
 		took = max(took, 3600-math.Mod(m.begin, 3600))
 	}
 	m.end = m.begin + max(took, s.Interval)
@@ -307,7 +321,8 @@ func (c *cohortSampler) tooFewReason(drawn, updates int) string {
 	return ""
 }
 
-// drawFailures picks the nodes that drop out and the stragglers. drawn must be in sampling order.
+// drawFailures picks which of the sampled nodes drop out, and which are too slow to finish all
+// epochs. The node names must be in the order in which they were sampled.
 func (c *cohortSampler) drawFailures(m *participation, seed uint64, drawn []string) {
 	s := &c.trial.exp.Fleet
 	of := func(name string) *sampledNode {
@@ -387,7 +402,9 @@ type roundSummary struct {
 	groups, groupsCounted int
 	skipped               string
 	seconds               float64 // virtual clock time at the end of the round
-	received, lateBytes   int64   // bytes of models sent to nodes, and bytes of discarded updates
+	// received is the total size in bytes of the models that nodes downloaded. lateBytes is the
+	// total size of the updates that were sent but discarded.
+	received, lateBytes int64
 }
 
 func (c *cohortSampler) summary(round int) roundSummary {

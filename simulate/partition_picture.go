@@ -12,7 +12,7 @@ import (
 )
 
 // Picture returns the distribution of examples among nodes for the run that x and cfg describe,
-// without running it. It excludes examples that are reserved for the server or held out for
+// without running it. It excludes examples that are moved to the coordinators' side or held out for
 // evaluation.
 func Picture(x Experiment, cfg RunConfig) (partition.Picture, error) {
 	t, err := newTrial(x, cfg)

@@ -26,7 +26,8 @@ type PersonalSettings struct {
 
 // Personal holds the metrics of models on each node's own held-out examples.
 type Personal struct {
-	// number of nodes with held-out examples, that is, with at least two examples
+	// Nodes is the number of nodes that were evaluated. A node needs at least two examples, so that
+	// one can be held out.
 	Nodes  int    `json:"nodes"`
 	Global Spread `json:"global"` // accuracy of the final federated model
 	// Own is the accuracy of the nodes' personal models, including personal layers and fine-tuning.
@@ -93,7 +94,9 @@ func (w *worker) evaluatePersonal(
 		return 0, 0, nil
 	}
 	w.loadExamples("train", node, t.parts[node])
-	params := e.global // an external trainer receives the node's personal tensors separately
+	// For an external model, keep the global parameters. The trainer process receives the node's
+	// personal tensors separately.
+	params := e.global
 	if w.program == nil {
 		if params, err = w.client.Personal(ctx, fedavg.Work{
 			Global: e.global, Shared: t.algorithm.Shared(e.state), Memory: e.clientStates.get(node), X: w.x,

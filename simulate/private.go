@@ -11,20 +11,22 @@ import (
 
 // PrivacySpent is the privacy budget spent by a node that participates in every round.
 type PrivacySpent struct {
-	Epsilon         float64 `json:"epsilon"`     // from the Rényi (RDP) accountant, which ledgers use
+	// Epsilon is computed with the Rényi differential privacy (RDP) accountant, which the nodes'
+	// privacy ledgers also use.
+	Epsilon         float64 `json:"epsilon"`
 	EpsilonPLD      float64 `json:"epsilon_pld"` // from the privacy loss distribution (PLD) accountant
 	Delta           float64 `json:"delta"`
 	NoiseMultiplier float64 `json:"noise_multiplier"`
-	// Alone is the RDP epsilon that holds even if no other node is honest. It is set only if the
-	// nodes share the noise, so that each adds only a part of it. Epsilon and EpsilonPLD then
-	// assume that the other nodes honestly add their parts.
+	// Alone is set only if the nodes share the work of adding noise, so that each adds only a part.
+	// Epsilon and EpsilonPLD then assume that the other nodes honestly add their parts. Alone is
+	// the epsilon, from the RDP accountant, that holds even if no other node does so.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
 // privacyMechanism simulates the privacy protection that nodes apply.
 type privacyMechanism interface {
-	// runStatisticsRound simulates the statistics round. It is called after the examples have been
-	// partitioned.
+	// runStatisticsRound simulates the round before training in which nodes report statistics of
+	// their data. It is called after the examples have been partitioned.
 	runStatisticsRound() error
 	// protect configures a node's local training for the mechanism.
 	protect(node int, work *fedavg.Work)
@@ -136,7 +138,7 @@ func (t *dpSGD) runStatisticsRound() error {
 	if err != nil {
 		return err
 	}
-	d := *t.data // copy, because the data set is shared
+	d := *t.data // Modify a copy, because other runs may use the same data set.
 	d.Train.X, d.Train.Y = stats.Matrix(d.TrainRows)
 	d.Test.X, d.Test.Y = stats.Matrix(d.TestRows)
 	d.Statistics, t.data = stats, &d

@@ -41,8 +41,8 @@ type Result struct {
 
 	Privacy *PrivacySpent `json:"privacy,omitempty"` // nil unless the experiment is private
 
-	// ServerDiverged is true if the server step diverged. Results from older versions lack this
-	// field.
+	// ServerDiverged is true if the run diverged while the updates were being combined into the new
+	// model. Results from older versions lack this field.
 	ServerDiverged bool `json:"server_diverged,omitempty"`
 
 	// The following fields are set if the run uses stop_early or "release: best". ModelDigest,
@@ -103,7 +103,9 @@ type Measurement struct {
 	Measured
 	ModelDigest string `json:"model_digest"`
 	Counted     int    `json:"updates"` // number of updates aggregated in this round
-	Spent              // cumulative, up to the end of this round
+	// Spent is the total simulated time and traffic from the start of the run to the end of this
+	// round.
+	Spent
 }
 
 // Spent is the cost of a run in virtual time and simulated network traffic.

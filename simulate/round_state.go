@@ -7,23 +7,29 @@ import (
 	"choir.example/fedavg"
 )
 
-// roundState is the testbed's state for one round.
+// roundState tracks one round of an experiment that runs real nodes. It records which nodes should
+// participate, and which have computed their updates.
 type roundState struct {
-	number    int
-	available map[string]bool // by node name
+	number int
+	// available holds the names of the nodes that the coordinators may sample.
+	available map[string]bool
 	sampled   map[string]sampledNode
-	collusion *collusion // nil if no Byzantine node participates
+	// collusion shares the round's updates with the Byzantine nodes. It is nil if no Byzantine node
+	// participates.
+	collusion *collusion
 
-	expected []string // nodes whose updates will be counted, sorted by name
-	// computed is true for each expected node that has computed its update, or had already sent it
-	// before the run was interrupted.
+	// expected lists the nodes that should compute an update in this round, sorted by name.
+	expected []string
+	// computed is true for each node that has computed its update for this round. In a resumed run,
+	// this includes the nodes that sent their updates before the interruption.
 	computed map[string]bool
 	failed   map[string]error // errors of expected nodes that failed to compute their update
 }
 
-// failure returns the reason why the round produces no model, or nil if no failure is known yet. It
-// reports the first failed node in name order. To keep the result independent of timing, it reports
-// that node only once all nodes that sort before it have computed their updates.
+// failure returns the error of a node that failed to compute its update, or nil if no failure is
+// known yet. If several nodes fail, the error must not depend on which of them fails first. failure
+// therefore reports the first failed node in name order, and only after all nodes before it have
+// computed their updates.
 func (c *roundState) failure() error {
 	if len(c.failed) == 0 {
 		return nil
@@ -54,14 +60,16 @@ func (b *testbed) record(c *roundState, name string, err error) {
 	}
 }
 
-// waitForEnd blocks until ctx is cancelled at the end of the run.
+// waitForEnd blocks until ctx is cancelled at the end of the run. A node calls it after a failure,
+// instead of sending an update.
 func waitForEnd(ctx context.Context) (*fedavg.Update, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
-// failRoundOnError wraps the function that forges a Byzantine node's update, so that an error from
-// it fails the round. An honest node has no such function (nil), and the result is then nil too.
+// failRoundOnError wraps forge, which computes a Byzantine node's malicious update. If forge fails,
+// the wrapper reports the round as failed and blocks until the run ends. For an honest node, forge
+// is nil, and failRoundOnError returns nil.
 func (b *testbed) failRoundOnError(
 	c *roundState, forge func(ctx context.Context) (*fedavg.Update, error),
 ) func(ctx context.Context) (*fedavg.Update, error) {
@@ -89,8 +97,8 @@ func (b *testbed) isOver(round int) bool {
 	return false
 }
 
-// markCounted records that the given nodes' updates were counted in a round. It does nothing if a
-// later round has opened.
+// markCounted records that the coordinators have already accepted the given nodes' updates in a
+// round. It does nothing if a later round has opened.
 func (b *testbed) markCounted(round int, nodes []string) {
 	b.mu.Lock()
 	if b.isOver(round) {

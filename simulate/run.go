@@ -201,7 +201,8 @@ func (t *trial) finishRound(
 			return false, &roundError{round, err}
 		}
 	}
-	// Hashing a large model can take longer than the round, so compute the digest only when needed.
+	// Keep the parameters, but compute their digest only if this round's result is reported or
+	// saved. Hashing a large model can take longer than the round itself.
 	t.lastModel = params
 	if measured || t.cfg.Progress != nil || t.cfg.Keep != nil {
 		p.Digest = paramsDigest(params)

@@ -18,19 +18,24 @@ import (
 // other state needed to resume it.
 type runDir struct {
 	federation string // directory of coordinators and nodes
-	testbed    string // directory of computed and sent updates; empty if the run is not persisted
-	run        string // identity of the run; empty if the run is not persisted
-	resumed    bool   // true if the federation already existed
-	close      func() error
+	// testbed is the directory that stores the updates that nodes have computed, and a log of those
+	// they have sent. It is empty if the run cannot be resumed.
+	testbed string
+	// run is a hash of the experiment and its seed. It is empty if the run cannot be resumed.
+	run     string
+	resumed bool // true if the federation already existed
+	close   func() error
 }
 
 // Names of the files and directories in RunConfig.Dir.
 const (
-	federationDir  = "federation"
-	testbedDir     = "lab"
-	lockFile       = ".lock"
-	failedStepFile = "lost.json"   // in testbedDir
-	inputsFile     = "inputs.json" // in testbedDir
+	federationDir = "federation"
+	testbedDir    = "lab"
+	lockFile      = ".lock"
+	// failedStepFile, inside testbedDir, records a round that diverged on the coordinators.
+	failedStepFile = "lost.json"
+	// inputsFile, inside testbedDir, holds the digests of the run's inputs.
+	inputsFile = "inputs.json"
 )
 
 // Founded reports whether dir, a RunConfig.Dir, contains a saved federation from which a run can be

@@ -16,9 +16,9 @@ type selector interface {
 	// cohort samples n of the available nodes, which are given in index order.
 	cohort(round int, seed uint64, there []string, n int) []string
 
-	// stragglers samples a fraction of the cohort as stragglers. The cohort must be in the order in
-	// which it was sampled. Each straggler finishes between 1 and epochs-1 epochs, or 0 if there is
-	// only one epoch.
+	// stragglers picks a fraction of the cohort as stragglers, which are nodes that do not finish
+	// all local epochs. The cohort must be in the order in which it was sampled. A straggler
+	// finishes at least one epoch, unless the round has only one epoch.
 	stragglers(round int, seed uint64, cohort []string, share float64, epochs int) []straggler
 
 	// minStragglers returns the minimum number of stragglers in a cohort of n nodes.
@@ -95,7 +95,9 @@ func (numpySelector) cohort(round int, _ uint64, there []string, n int) []string
 func (numpySelector) stragglers(
 	round int, _ uint64, cohort []string, share float64, epochs int,
 ) (slow []straggler) {
-	g := newNumPyRandomState(round - 1) // reseed, as the FedProx and LEAF code does
+	// Start again from the seed that was used to sample the cohort, as the FedProx and LEAF code
+	// does.
+	g := newNumPyRandomState(round - 1)
 	keeps := map[string]bool{}
 	for _, name := range g.choice(cohort, numNonStragglers(share, len(cohort))) {
 		keeps[name] = true

@@ -20,10 +20,9 @@ type sentUpdate struct {
 	Saturated int64  `json:"saturated"` // number of coordinates outside the quantisation range
 }
 
-// sentLog records the updates that nodes have sent in rounds that are still open. It has one entry
-// per node and round, even if a node sends repeatedly. Each line is written before the update is
-// sent, so the sizes of all counted updates are known after an interruption. The file is not synced
-// to disk.
+// sentLog records the updates that nodes have sent in rounds that are still open, so that a resumed
+// run can still report their sizes. It has one entry per node and round, even if a node sends
+// repeatedly. Each entry is written before its update is sent. The file is not synced to disk.
 type sentLog struct {
 	mu     sync.Mutex // guards the fields below
 	file   *os.File   // nil if the run is not persisted
@@ -54,7 +53,8 @@ func openSentLog(path string, after int) (*sentLog, error) {
 		}
 	}
 	if l.file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600); err == nil {
-		// Windows cannot truncate a file through an append-only handle
+		// Remove any incomplete last line. Truncate the file by its path, because Windows cannot
+		// truncate through a handle that was opened for appending.
 		err = os.Truncate(path, int64(whole))
 	}
 	if err != nil {
@@ -102,8 +102,9 @@ func (l *sentLog) nodes(round int) map[string]bool {
 	return all
 }
 
-// finishRound returns two totals for a finished round's counted updates: their size in bytes, and
-// the number of coordinates outside the quantisation range. It then removes the round from memory.
+// finishRound returns two totals over the updates that a finished round aggregated: their size in
+// bytes, and the number of coordinates outside the quantisation range. It then removes the round
+// from memory.
 func (l *sentLog) finishRound(round int, counted []participant) (sent, saturated int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

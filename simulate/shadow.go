@@ -22,9 +22,10 @@ func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 	return e.trial.roundFile(m.start)
 }
 
-// updateShadow moves the shadow model (the approximation that nodes train from) towards the new
-// global model, as the leader does, and records the size of the resulting diff. The file argument
-// is the model file that the round started from.
+// updateShadow updates the shadow model after a round. The shadow model is an approximation of the
+// global model, which nodes keep up to date by downloading small diffs. As the leader does,
+// updateShadow computes a diff that moves the shadow model towards the new global model. It records
+// the size of that diff. The file argument is the model file that the round started from.
 func (e *syncEngine) updateShadow(round int, file []byte) error {
 	t := e.trial
 	e.shadow = nil
@@ -54,8 +55,8 @@ func (e *syncEngine) updateShadow(round int, file []byte) error {
 	return nil
 }
 
-// roundFile returns the model file that an experiment's nodes receive. The file has no schema, so
-// it does not need statistics, which some data sets lack.
+// roundFile encodes params as the model file that an experiment's nodes receive. It omits the
+// schema, because a file with a schema needs column statistics, and some data sets have none.
 func (t *trial) roundFile(params []float32) ([]byte, error) {
 	m := model.Model{Network: t.algorithm.Network}
 	if t.trainers != nil {
@@ -85,8 +86,9 @@ func (t *trial) recordDiffSize(round int, bytes int64) {
 	t.diffSizes[round] = bytes
 }
 
-// recordSampled stores in each sampled node's lastRound field the previous round in which the node
-// was sampled. It then records the current round as the node's latest.
+// recordSampled tracks when each node was last sampled, which determines how much the node has to
+// download. For each node in the round's cohort, it sets lastRound to the previous round in which
+// the node was sampled. It then remembers the current round for next time.
 func (c *cohortSampler) recordSampled(m *participation) {
 	if m.number == 1 {
 		c.lastSampled = map[int]int{}
@@ -97,8 +99,8 @@ func (c *cohortSampler) recordSampled(m *participation) {
 	}
 }
 
-// downloadBytes returns the number of bytes that a node downloads in a round. The before argument
-// is the round in which the node last received the model, or 0 if it never has. The node always
+// downloadBytes returns the number of bytes that a node downloads in a round. Its first argument is
+// the round in which the node last received the model, or 0 if it never has. The node always
 // downloads the strategy's state. It also downloads either the diffs since that earlier round or
 // the whole model, whichever is smaller.
 func (c *cohortSampler) downloadBytes(
@@ -108,12 +110,16 @@ func (c *cohortSampler) downloadBytes(
 	if before == 0 {
 		return c.payload.down
 	}
-	frozen := 4 * int64(a.Network.Frozen()) // the node already has the frozen parameters
+	// Frozen parameters never change, so a node that has received the model before does not
+	// download them again. Each parameter takes 4 bytes.
+	frozen := 4 * int64(a.Network.Frozen())
 	down, whole := c.payload.down-frozen, 4*int64(a.Network.Size())-frozen
 	if !a.Adaptive {
 		return down
 	}
-	whole = min(whole, down) // a tree model's unused parameters are not sent
+	// A tree model's download can be smaller than its parameter count suggests, because unused
+	// parameters are not sent.
+	whole = min(whole, down)
 	sum, links := int64(0), 0
 	for r := before; r < round; r++ {
 		if bytes, changed := difference(r); changed {
@@ -125,9 +131,9 @@ func (c *cohortSampler) downloadBytes(
 	return sum + max(down-whole, 0)
 }
 
-// expectedPayload returns the estimated download and upload sizes that determine when a node's
-// update arrives. Cohorts are sampled before any model exists, so it assumes the maximum size for
-// each model diff.
+// expectedPayload estimates how many bytes a node downloads and uploads in a round. The simulator
+// uses these sizes to decide when the node's update arrives. That decision is made before the
+// models are trained, so expectedPayload assumes that each model diff has the maximum size.
 func (c *cohortSampler) expectedPayload(before, round int) payloadSize {
 	a, p := c.trial.algorithm, c.payload
 	p.down = c.downloadBytes(before, round, func(r int) (int64, bool) {

@@ -26,18 +26,23 @@ type Snapshot struct {
 	Round  int
 	Result Result // result of the rounds so far
 
-	identity     string              // hash of the experiment and its seed
-	global       []float32           // model after Round
-	state        [][]float32         // server state
-	steps        []int32             // step sizes of the adaptive quantisation grid
-	clientStates map[int][][]float32 // by node index; only for nodes that have state
-	async        *asyncState         // nil unless the strategy is asynchronous
-	bestRound    *bestRoundState     // nil unless the run uses per-round validation
+	identity string    // hash of the experiment and its seed
+	global   []float32 // parameters of the global model at the end of the round
+	// state that the strategy keeps on the coordinators between rounds
+	state [][]float32
+	steps []int32 // step sizes of the adaptive quantisation grid
+	// clientStates holds the state that the strategy keeps on each node, by node index. Nodes
+	// without such state have no entry.
+	clientStates map[int][][]float32
+	async        *asyncState     // nil unless the strategy is asynchronous
+	bestRound    *bestRoundState // nil unless the run uses per-round validation
 
 	shadow    []float32 // approximation of the global model that nodes train from; may be nil
 	diffSizes diffSizes
 
-	nodeStates nodeStates // nil without a trainer, and in snapshots from older versions
+	// nodeStates holds the state that an external trainer keeps for each node. It is nil if the run
+	// has no trainer, and in snapshots from older versions.
+	nodeStates nodeStates
 }
 
 // ErrTorn indicates that a snapshot is incomplete or was altered.
@@ -61,10 +66,13 @@ type snapshotHeader struct {
 	Async    *asyncState     `json:"aloft,omitempty"`
 	Compared *bestRoundState `json:"compared,omitempty"`
 
-	Shadows     int       `json:"shadows,omitempty"` // 1 if the vectors end with Snapshot.shadow
+	// Shadows is 1 if the last vector is the approximate model that nodes train from
+	// (Snapshot.shadow), and 0 otherwise.
+	Shadows     int       `json:"shadows,omitempty"`
 	Differences diffSizes `json:"differences,omitempty"`
 
-	StateSizes map[int]int `json:"trainer_states,omitzero"` // in bytes, by node; see nodeStates
+	// StateSizes holds the size in bytes of each node's trainer state, by node index.
+	StateSizes map[int]int `json:"trainer_states,omitzero"`
 }
 
 // WriteTo writes the snapshot to w in the format that ReadSnapshot reads.
@@ -157,12 +165,15 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	}
 	switch {
 	case n == 0 && len(b) == 0 && h.State == 0 && len(h.Nodes) == 0 && h.Async == nil:
-		// A snapshot of a run with the System fidelity has no vectors.
+		// The run uses real coordinators and nodes (fidelity: system). They store the model and all
+		// other state themselves, so the snapshot contains no vectors.
 		return &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, bestRound: h.Compared,
 			diffSizes: h.Differences}, nil
 	case n < 1 || len(b)%4 != 0 || held%n != 0 || h.State < 0 || h.State > held || h.Memory < 0:
 		return nil, ErrTorn
-	case h.Memory > 0 && len(h.Nodes) > held/h.Memory: // divide, because the product could overflow
+	// Reject a header that lists more node state than the body can hold. The check divides, because
+	// len(h.Nodes)*h.Memory could overflow.
+	case h.Memory > 0 && len(h.Nodes) > held/h.Memory:
 		return nil, ErrTorn
 	case h.Shadows < 0 || h.Shadows > 1 || 1+h.State+h.Memory*len(h.Nodes)+models+h.Shadows != held/n:
 		return nil, ErrTorn
@@ -198,7 +209,8 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 // of inputs that have digests, because recordInputs compares those digests instead.
 func (t *trial) identity() (_ string, err error) {
 	x := *t.exp
-	x.Personalise = nil // personalisation does not affect any round
+	// Exclude the personalise setting from the hash, because it does not affect any training round.
+	x.Personalise = nil
 	var settings any = &x
 	if t.result.Inputs != nil {
 		if settings, err = filedigest.Settings(&x, t.result.Inputs, filedigest.Unnamed); err != nil {
@@ -271,16 +283,16 @@ func (e *syncEngine) restore(s *Snapshot) error {
 	return nil
 }
 
-// saveSnapshot saves the engine's state after a round. The underWay argument holds the state of an
-// asynchronous run, and is nil for other runs.
+// saveSnapshot saves the engine's state after a round. For an asynchronous strategy, the last
+// argument holds the additional state of the run. It is nil for other strategies.
 func (e *syncEngine) saveSnapshot(round int, underWay *asyncState) error {
 	return e.trial.saveSnapshot(&Snapshot{Round: round, global: e.global, state: e.state,
 		clientStates: e.clientStates.byNode, steps: e.steps, async: underWay, shadow: e.shadow,
 		nodeStates: e.trial.trainers.snapshot()})
 }
 
-// saveSnapshot fills in the trial's part of a snapshot and passes the snapshot to RunConfig.Keep.
-// It does nothing after the last round.
+// saveSnapshot adds the run's identity and its results so far to a snapshot, and passes the
+// snapshot to RunConfig.Keep. It does nothing after the last round.
 func (t *trial) saveSnapshot(s *Snapshot) (err error) {
 	if t.cfg.Keep == nil || s.Round == t.rounds {
 		return nil

@@ -15,8 +15,8 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// runMath runs the trial with the Math fidelity: it directly calls the functions that nodes and
-// coordinators use.
+// runMath runs the experiment without real nodes or coordinators (fidelity: math). It directly
+// calls the functions that they use for training and aggregation.
 func (t *trial) runMath(ctx context.Context) error {
 	if strategy, ok := t.algorithm.Strategy.(fedavg.Asynchronous); ok {
 		return t.runAsync(ctx, strategy)
@@ -62,12 +62,13 @@ type syncEngine struct {
 	trial   *trial
 	workers []*worker
 	global  []float32
-	// approximate model that nodes train from; nil if they use the global model
+	// shadow is the approximation of the global model that nodes train from. It is nil if they
+	// train from the exact global model.
 	shadow       []float32
-	state        [][]float32    // server state
+	state        [][]float32    // state that the strategy keeps on the coordinators between rounds
 	steps        []int32        // step sizes of the next round's adaptive quantisation grid
 	clientStates *clientStates  // the strategy's state on each node
-	caches       []fedavg.Cache // by node index
+	caches       []fedavg.Cache // each node's cached results from earlier rounds, by node index
 }
 
 func newSyncEngine(t *trial) (*syncEngine, error) {
@@ -90,7 +91,8 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 	plan := t.participation(number)
 	drawn := plan.trainingNodes()
 	if len(drawn) == 0 || plan.err != nil {
-		return 0, plan.err // a skipped round leaves the model unchanged
+		// The round is skipped or its settings are invalid, so the model stays unchanged.
+		return 0, plan.err
 	}
 	kept, commit := e.stageStates()
 	m := &mathRound{
@@ -116,14 +118,16 @@ func (e *syncEngine) round(ctx context.Context, number int) (counted int, err er
 
 // mathRound is the state of one round with the Math fidelity.
 type mathRound struct {
-	number          int
-	seed            uint64
-	global          []float32
-	start           []float32 // model that nodes train from: the global model or its approximation
-	shared          [][]float32
-	sampled         []participant
-	clientStates    *clientStates
-	stagedStates    *clientStates // client states for the next round; see stageStates
+	number       int
+	seed         uint64
+	global       []float32
+	start        []float32 // model that nodes train from: the global model or its approximation
+	shared       [][]float32
+	sampled      []participant
+	clientStates *clientStates
+	// stagedStates receives each node's new strategy state. The state may be discarded if the round
+	// is void; see stageStates.
+	stagedStates    *clientStates
 	caches          []fedavg.Cache
 	next            atomic.Int64 // index of the next node to train, in the sampled slice
 	errs            []error      // error of each node, in the order of the sampled slice
@@ -137,7 +141,9 @@ type mathRound struct {
 func (m *mathRound) run(
 	ctx context.Context, t *trial, workers []*worker, state [][]float32,
 ) ([]float32, error) {
-	// Attacks need all updates before any is summed, and secure aggregation needs all weights.
+	// Normally each worker sums updates as soon as they are computed. Keep the individual updates
+	// instead if a later step needs them. An attack must see all updates before they are summed,
+	// and secure aggregation needs the weights of all updates.
 	if m.needsAllUpdates = t.attack != nil || t.aggregator.needsAllUpdates(); m.needsAllUpdates || t.algorithm.Each() {
 		m.updates = make([]fedavg.Named, len(m.sampled))
 	}
@@ -173,7 +179,9 @@ func (m *mathRound) run(
 		}
 	}
 	a := t.algorithm.At(m.steps)
-	if !t.masks().On { // in a masked round, the aggregator has already chosen the next grid steps
+	// Choose the step sizes of the next round's quantisation grid. In a masked round, the
+	// aggregator has already done so.
+	if !t.masks().On {
 		m.nextSteps = a.NextSteps(c.Round, c.Sum)
 	}
 	return a.Combine(m.global, state, c)
@@ -194,8 +202,9 @@ func (m *mathRound) addCollected(t *trial) (*fedavg.Sum, error) {
 	return sum, err
 }
 
-// rootUpdate computes the server's trusted update. It trains on the server's own labelled examples
-// (the root data set), in the same way as a node.
+// rootUpdate computes the trusted update that some robust aggregation rules need. It trains as a
+// node would, but on the labelled examples that were reserved for the coordinators (the root data
+// set).
 func (w *worker) rootUpdate(ctx context.Context, work fedavg.Work) (*fedavg.Update, error) {
 	t, set := w.trial, &w.trial.data.Train
 	w.x, w.y = w.x[:0], w.y[:0]
@@ -218,12 +227,15 @@ type worker struct {
 	program *trainer.Program // trainer process of an external model; nil for other models
 	sum     *fedavg.Sum
 	x, y    []float32
-	source  model.Source // replaces x and y if features are computed per batch
+	// source supplies the training examples instead of x and y if features are computed for one
+	// batch at a time.
+	source model.Source
 }
 
-// train trains nodes until none are left, and returns the sum of their updates. After a failure, no
-// further nodes are started. Nodes start in order, so all nodes before the failed one have already
-// started. The first failure in that order is therefore the same for any number of workers.
+// train trains nodes from the round's shared queue until none are left, and returns the sum of
+// their updates. If a node fails, no worker starts another node. Nodes are taken in order, so every
+// node before the failed one still finishes. The round therefore reports the same first failure
+// regardless of the number of workers.
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
 	for {
@@ -278,14 +290,16 @@ type clientStates struct {
 	byNode map[int][][]float32
 }
 
-// get returns a node's state, or nil if none of its updates has been counted yet.
+// get returns the strategy's state on a node, or nil if no update from that node has been
+// aggregated yet.
 func (m *clientStates) get(node int) [][]float32 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.byNode[node]
 }
 
-// put stores a copy of the state of a node whose update was counted.
+// put stores a copy of the strategy's state on a node. It is called for nodes whose updates are
+// aggregated.
 func (m *clientStates) put(node int, memory [][]float32) {
 	if len(memory) == 0 {
 		return

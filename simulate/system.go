@@ -29,9 +29,10 @@ import (
 // all updates arrive at about the same time.
 const maxBatch = 64
 
-// runSystem runs the trial on real coordinators and nodes, with tokens, certificates, replication,
-// encrypted updates, and an audit log that is verified at the end. The experiment determines which
-// nodes participate and which updates are counted; wall-clock time has no effect on the outcome.
+// runSystem runs the experiment on real coordinators and nodes, with tokens, certificates,
+// replication, encrypted updates, and an audit log that is verified at the end. The experiment
+// determines which nodes participate and which updates are aggregated. Wall-clock time has no
+// effect on the outcome.
 //
 // A run with a directory can be resumed after it was stopped or killed, because coordinators
 // persist their decisions and nodes repeat unfinished work.
@@ -63,7 +64,8 @@ func (t *trial) runSystem(ctx context.Context) (err error) {
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	t.start = time.Now() // exclude setup from the time per round
+	// Restart the timer, so that the reported time per round excludes starting the federation.
+	t.start = time.Now()
 	t.cfg.Stage("training")
 	within, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -71,7 +73,9 @@ func (t *trial) runSystem(ctx context.Context) (err error) {
 	err = s.train(within, spec)
 	cause := context.Cause(s.f.Healthy())
 	closed := s.f.Close()
-	if cause != nil { // a coordinator or node failed; the other errors are only consequences
+	// A coordinator or node failed. Return only that error, because any errors from training or
+	// from Close are consequences of it.
+	if cause != nil {
 		return cause
 	}
 	return errors.Join(err, closed)
@@ -83,7 +87,8 @@ func (s *systemRun) start(ctx context.Context) (err error) {
 	log := s.warnings.Watch(cmp.Or(t.cfg.Log, slog.New(slog.DiscardHandler)))
 	coordinators, heartbeat := cmp.Or(t.cfg.Coordinators, 1), time.Duration(0)
 	if coordinators == 1 {
-		heartbeat = 50 * time.Millisecond // a single coordinator has no peers to wait for
+		// Use a short Raft heartbeat, because a single coordinator never has to wait for a peer.
+		heartbeat = 50 * time.Millisecond
 	}
 	if s.dir.resumed {
 		t.cfg.Stage("restarting coordinators and nodes")
@@ -141,11 +146,11 @@ func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// restoreOpenRound is used when a run is resumed. It records in the testbed which updates of the
-// open round have already been counted.
+// restoreOpenRound is called when a run is resumed. It reads the audit log to find the updates that
+// the coordinators had already accepted in the interrupted round, and marks those updates as done.
 //
-// No node will compute these updates again. It therefore returns an error if the Byzantine nodes
-// need one of them and its saved copy was lost, for example in a power cut.
+// No node will compute these updates again, so the Byzantine nodes' attack has to use saved copies.
+// restoreOpenRound returns an error if a required copy was lost, for example in a power cut.
 func (s *systemRun) restoreOpenRound(ctx context.Context) error {
 	records, err := s.records(ctx)
 	if err != nil {
@@ -210,10 +215,13 @@ func (t *trial) countUpdates() error {
 	return nil
 }
 
-// job returns the job specification for the trial. Its deadlines are long enough to have no effect.
+// job returns the specification of the job that runs the experiment on real coordinators. The job's
+// deadlines are long enough to have no effect.
 func (t *trial) job() (*choirv1.JobSpec, error) {
 	settings := t.settings()
-	settings.Inputs = "" // the nodes receive features, not rows
+	// Clear the setting that controls how rows become features, because an experiment's nodes
+	// receive features that are already computed.
+	settings.Inputs = ""
 	// A wide-and-deep network derives its layers from the schema's columns. This job has no schema,
 	// so pass the resolved layers instead.
 	if settings.Architecture.Name == model.WideDeepName {
@@ -247,10 +255,13 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 	}, nil
 }
 
-// customAlgorithm returns a builder for the trial's algorithm if a job specification cannot express
-// that algorithm, and nil otherwise. A specification cannot express a custom strategy or rule, or
-// public inputs for the server. Nor can it express an initialisation from the label's base rate,
-// because coordinators cannot compute that rate from an experiment's examples.
+// customAlgorithm returns nil if a job specification can describe the experiment's algorithm.
+// Otherwise, it returns a builder that supplies the algorithm directly to the nodes and
+// coordinators.
+//
+// A specification cannot describe a custom strategy, a custom robust rule, or public inputs for the
+// coordinators. Nor can it describe an initialisation from the label's base rate, because
+// coordinators cannot compute that rate from an experiment's examples.
 func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	a := *t.algorithm
 	if t.exp.Init == model.InitBaseRate {
@@ -262,8 +273,9 @@ func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, err
 	return func(*choirv1.JobSpec) (*fedavg.Algorithm, error) { return &a, nil }
 }
 
-// serverUpdate returns a function that computes the server's trusted update, or nil if the
-// algorithm does not use one.
+// serverUpdate returns a function that trains on the coordinators' own labelled examples. Some
+// robust aggregation rules need the resulting trusted update. It returns nil if the algorithm needs
+// no such update.
 func (t *trial) serverUpdate() func(context.Context, fedavg.Work) (*fedavg.Update, error) {
 	if !t.algorithm.Trusts() {
 		return nil
@@ -277,7 +289,8 @@ func (t *trial) serverUpdate() func(context.Context, fedavg.Work) (*fedavg.Updat
 	}
 }
 
-// systemRun is the state of a trial with the System fidelity.
+// systemRun is the state of an experiment run that uses real coordinators and nodes (fidelity:
+// system).
 type systemRun struct {
 	trial    *trial
 	dir      *runDir
@@ -292,7 +305,7 @@ type systemRun struct {
 	cancelWatch context.CancelCauseFunc // stops watching the job; nil until watchJob starts
 }
 
-// errDone is the cause with which the job watch is cancelled when no further round is needed.
+// errDone is the cancellation cause that stops watchJob when the experiment needs no further round.
 var errDone = errors.New("no further round is needed")
 
 // recordFailure records why a round produces no model.
@@ -312,8 +325,9 @@ func (s *systemRun) stepFailed(_ string, e coordinator.RoundEvent, err error) {
 	s.recordFailure(int(e.Round), err)
 }
 
-// stopWatching stops watching the job after a failure, once all rounds before the failed one have
-// been processed. The caller holds mu.
+// stopWatching cancels watchJob if there is nothing left to process. This is the case if no further
+// round is needed, or if a round has failed and all earlier rounds have been processed. The caller
+// holds mu.
 func (s *systemRun) stopWatching() {
 	switch {
 	case s.cancelWatch == nil || s.failure == nil:
@@ -332,7 +346,8 @@ func (s *systemRun) roundDone(round int, ended bool) {
 	s.stopWatching()
 }
 
-// observe returns a node observer that reports each sent update to the testbed.
+// observe returns an observer for the named node, which records each update that the node is about
+// to send.
 func (s *systemRun) observe(name string) node.Observer {
 	return node.Observer{Sending: func(_ string, round uint64, _ uint32,
 		payload []byte) {
@@ -346,9 +361,12 @@ func (s *systemRun) watchJob(ctx context.Context) error {
 	defer stop(nil)
 	s.mu.Lock()
 	s.cancelWatch = stop
-	s.stopWatching() // the run may have failed already
+	// A round may have failed before this function was called. If so, stop watching at once.
+	s.stopWatching()
 	s.mu.Unlock()
-	var latest []byte // id of the latest model; a void round has no new one
+	// latest is the blob id of the most recent model. A void round produces no model, so it keeps
+	// the id from the round before.
+	var latest []byte
 	last, err := s.f.WaitJob(within, jobName, func(status *choirv1.JobStatus) {
 		for _, r := range status.Rounds {
 			if len(r.Model) > 0 {
@@ -415,8 +433,8 @@ func (s *systemRun) roundClosed(ctx context.Context, r *choirv1.RoundStatus, blo
 	return t.saveSnapshot(&Snapshot{Round: round})
 }
 
-// stop stops the job early. The coordinators do not wait for the trial, so the job may already have
-// finished.
+// stop stops the job early. The coordinators keep running rounds while the experiment evaluates
+// earlier ones, so the job may already have finished. That is not an error.
 func (s *systemRun) stop(ctx context.Context) error {
 	err := s.f.Retry(ctx, func(ctx context.Context) error {
 		_, err := s.f.Operator().ControlJob(ctx,

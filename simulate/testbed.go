@@ -10,13 +10,14 @@ import (
 	"choir.example/node"
 )
 
-// testbed supports the real nodes of a run with the System fidelity. It provides their examples,
-// and the buffers in which they train (slots). There is one slot per worker, and each slot's memory
-// is reused for the next node.
+// testbed connects an experiment to the real nodes that run it (fidelity: system). It supplies the
+// nodes' examples, and lends them the buffers in which they train. Each set of buffers is called a
+// slot. There is one slot per worker, and nodes take turns to use the slots.
 type testbed struct {
-	trial   *trial
-	slots   chan *slot
-	updates *updateStore // nil if the run is not persisted
+	trial *trial
+	slots chan *slot
+	// updates saves computed updates to disk. It is nil if the run cannot be resumed.
+	updates *updateStore
 	sent    *sentLog
 	// onFailure is called with the reason why a round produces no model. It may be called more than
 	// once.
@@ -25,7 +26,7 @@ type testbed struct {
 	mu      sync.Mutex // guards the fields below
 	inUse   map[*node.Slot]*slot
 	sampler *cohortSampler
-	rounds  map[int]*roundState // the most recently requested rounds
+	rounds  map[int]*roundState // rounds caches the state of recent rounds, by round number.
 	// saturated holds, for each node, the number of coordinates in its latest update that were
 	// outside the quantisation range.
 	saturated map[string]int64
@@ -41,7 +42,9 @@ type slot struct {
 // newTestbed creates a testbed. It stores the state needed to resume the run in dir. If dir is
 // empty, nothing is persisted.
 func newTestbed(t *trial, dir string) (*testbed, error) {
-	own, err := newCohortSampler(t) // a separate sampler, because the nodes may be ahead of the trial
+	// The nodes need their own cohort sampler, because they may already be in a later round than
+	// the one that the experiment is evaluating.
+	own, err := newCohortSampler(t)
 	if err != nil {
 		return nil, err
 	}
@@ -129,15 +132,20 @@ func (b *testbed) Take(ctx context.Context, name string) (*node.Slot, error) {
 	}
 }
 
-// Computed implements node.Simulation. If a node fails to compute its update, only the testbed
-// receives the error, and the node waits instead of leaving the round. The round thus stays open
-// until the run ends. This is deliberate: a model without that node's update would differ from the
-// model that the experiment specifies.
+// Computed implements node.Simulation. A node calls it after computing its update, or failing to do
+// so.
+//
+// After a failure, the node waits until the run ends instead of leaving the round, and the
+// coordinators never see the error. This keeps the round open on purpose. Otherwise, the
+// coordinators could produce a model without the node's update, which would differ from the model
+// that the experiment specifies.
 func (b *testbed) Computed(
 	name string, round uint64, u *fedavg.Update, err error,
 ) (forge func(ctx context.Context) (*fedavg.Update, error)) {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return nil // the run is stopping; the node trains again when the run is resumed
+		// Training was cancelled because the run is stopping, which is not a failure. The node
+		// trains again if the run is resumed.
+		return nil
 	}
 	b.mu.Lock()
 	c, steps := b.round(int(round)), b.stepsOf(name)
@@ -152,7 +160,8 @@ func (b *testbed) Computed(
 	return b.failRoundOnError(c, c.collusion.add(name, u, steps))
 }
 
-// stepsOf returns the grid steps that a node is using in its slot. The caller holds mu.
+// stepsOf returns the step sizes of the quantisation grid that a node is currently training with,
+// or nil if the node is not training. The caller holds mu.
 func (b *testbed) stepsOf(name string) []int32 {
 	for _, s := range b.inUse {
 		if s.node == name {
@@ -181,13 +190,16 @@ func (b *testbed) sending(name string, round uint64, payload []byte) {
 	b.mu.Lock()
 	c := b.rounds[int(round)]
 	b.mu.Unlock()
-	if c != nil { // otherwise, the round's state is initialised from b.sent when it is created
+	// Mark the node's update as computed. If the round has no state yet, this happens later, when
+	// the state is created from the log of sent updates (b.sent).
+	if c != nil {
 		b.record(c, name, nil)
 	}
 }
 
-// missing returns those of the given nodes whose updates in a round are not available to the
-// Byzantine nodes. It returns nil if a later round has opened.
+// missing checks whether the Byzantine nodes have the given nodes' updates for a round, which they
+// need for their attack. It returns the nodes whose updates are missing. It returns nil if a later
+// round has opened.
 func (b *testbed) missing(round int, nodes []string) (missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

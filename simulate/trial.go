@@ -26,14 +26,17 @@ import (
 // DefaultRounds is the number of rounds if an experiment does not set one.
 const DefaultRounds = job.FixedRounds
 
-// trial is a run of an experiment with one seed.
+// trial is one run of an experiment with one seed. It is unrelated to the trials of a recurring
+// job.
 type trial struct {
 	exp         *Experiment
 	cfg         RunConfig
 	data        *dataset.Dataset
 	parts       [][]int32             // example indices of each node
-	partitioner partition.Partitioner // the partitioner that produced parts
-	distorter   partition.Distorter   // modifies each node's features; nil if the partition does not
+	partitioner partition.Partitioner // partitioner that divided the examples among the nodes
+	// distorter modifies each node's features. It is nil if the partition leaves features
+	// unchanged.
+	distorter partition.Distorter
 	// holdout holds the indices of each node's held-out examples. It is nil unless personal
 	// accuracy is evaluated.
 	holdout    [][]int32
@@ -44,29 +47,31 @@ type trial struct {
 	aggregator aggregator
 	trainers   *trainerPool  // nil unless the model is external
 	attack     attack.Attack // nil if there are no Byzantine nodes
-	byzantine  []bool        // by node index
-	// rootData holds the server's own examples, for a robust rule that needs a trusted update.
+	byzantine  []bool        // true for each Byzantine node, by node index
+	// rootData holds the indices of the labelled examples that are reserved for the coordinators.
+	// Some robust aggregation rules train on them to obtain a trusted update.
 	rootData   []int32
 	rounds     int
 	stop       stopping.Rule
-	validator  *validator // nil unless the trial uses per-round validation
+	validator  *validator // nil unless the run evaluates each round on validation examples
 	cohortSize int
 	sampler    *cohortSampler
 	summary    func(round int) roundSummary // returns the summary of a finished round
-	// expectedUpdates holds the number of updates to be counted in each round, starting with round
-	// 1. It is set only with the System fidelity.
+	// expectedUpdates holds the number of updates that each round should aggregate, starting with
+	// round 1. It is set only if the experiment runs real nodes (fidelity: system).
 	expectedUpdates []int
 	start           time.Time
 	result          *Result
-	// model of the last closed round; at the end of the run, the released model
+	// lastModel holds the parameters from the last finished round. At the end of the run, it holds
+	// those of the released model, which may be from an earlier round.
 	lastModel []float32
 
 	diffSizes diffSizes
 
 	// Statistics of the current round:
-	sent       atomic.Int64 // bytes of updates
-	saturated  atomic.Int64 // coordinates outside the quantisation range
-	overflowed bool         // whether the round is void; see reasonOverflow
+	sent       atomic.Int64 // total size of the updates, in bytes
+	saturated  atomic.Int64 // number of update coordinates outside the quantisation range
+	overflowed bool         // true if a masked sum overflowed, which voids the round
 }
 
 // newEmptyTrial returns a trial without loading any data or checking any settings.

@@ -15,10 +15,12 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// updateStore saves the updates of a round with Byzantine nodes to files, because the attack needs
-// all of them even after an interruption. An update is stored before it is sent, and kept until the
-// next round. Files are not synced, so they survive a process crash, but may be missing or fail
-// their checksum after a power cut. A nil store saves nothing.
+// updateStore saves a round's updates to files if the round has Byzantine nodes. Their attack needs
+// all of the round's updates, including those that were sent before the run was interrupted. An
+// update is stored before it is sent, and kept until the next round.
+//
+// The files are not synced. They survive a process crash, but may be missing or fail their checksum
+// after a power cut. A nil store saves nothing.
 type updateStore struct{ dir string }
 
 // openUpdateStore returns a store in dir, creating the directory if necessary.
@@ -84,7 +86,8 @@ func (c *updateStore) prune(before int) error {
 	}
 	for _, e := range entries {
 		number, _, _ := strings.Cut(e.Name(), ".")
-		// temporary files have no round number, so they are removed
+		// Keep the files of recent rounds. Leftover temporary files have no round number in their
+		// names, so they are always removed.
 		if round, err := strconv.Atoi(number); err == nil && round >= before {
 			continue
 		}

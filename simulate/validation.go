@@ -13,8 +13,10 @@ import (
 // validationSet holds one node's validation examples, with the node's feature distortion applied.
 type validationSet struct {
 	x, y []float32
-	rows []schemas.Row // replaces x if features are computed per batch
-	has  [][]int32     // items that each example's owner already has; see task.LeaveOut
+	rows []schemas.Row // rows is used instead of x if features are computed for one batch at a time.
+	// For a recommender, this field lists the items that each example's customer already has. They
+	// are excluded from the recommendations; see task.LeaveOut.
+	has [][]int32
 }
 
 // partitionValidation returns each node's validation examples: its part of the data set's
@@ -69,9 +71,10 @@ func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	return t.nodesByGroup(train, groups)
 }
 
-// nodesByGroup assigns rows to nodes by group, where a group is a value such as an owner or a
-// label. The train argument holds the group of each training example, and the groups argument holds
-// the group of each row. Each row goes to the node of a random training example in the same group.
+// nodesByGroup assigns validation or test rows to nodes. Each row goes to the node of a random
+// training example in the same group, where a group is a value such as an owner or a label. The
+// first argument holds the group of each training example, and the second holds the group of each
+// row.
 func (t *trial) nodesByGroup(train, groups []int32) []int {
 	holders, all := map[int32][]int{}, []int(nil)
 	for node, part := range t.parts {

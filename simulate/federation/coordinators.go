@@ -75,7 +75,8 @@ func (f *Federation) newIdentity(name string) (*coordinatorIdentity, error) {
 func (f *Federation) startCoordinators() (err error) {
 	var waiting []*runningCoordinator
 	defer func() {
-		for _, m := range waiting { // coordinators that did not start
+		// Close the ports of any coordinators that were prepared but never started.
+		for _, m := range waiting {
 			err = errors.Join(err, m.deps.Listener.Close())
 		}
 	}()
@@ -168,7 +169,7 @@ func (f *Federation) isRunning(m *runningCoordinator) bool {
 func (f *Federation) Kill(name string) {
 	f.mu.Lock()
 	m := f.running[name]
-	if m == nil { // already killed
+	if m == nil { // the coordinator has already been killed
 		f.mu.Unlock()
 		return
 	}
@@ -176,7 +177,9 @@ func (f *Federation) Kill(name string) {
 	f.killed[name] = m.coordinatorSetup
 	f.mu.Unlock()
 	m.c.Kill()
-	m.cancel() // stops its goroutines, which can no longer have any external effect
+	// Stop the coordinator's goroutines. After Kill, they can no longer have any effect outside the
+	// coordinator.
+	m.cancel()
 }
 
 // Restart starts a killed coordinator again from its directory, on the same address.

@@ -63,17 +63,18 @@ type FederationConfig struct {
 	// it is nil, time.Now is used.
 	Now         func() time.Time
 	Coordinator coordinator.Observer
-	Node        func(name string) node.Observer // may be nil
+	// Node returns the observer for the named node. It may be nil.
+	Node func(name string) node.Observer
 
 	// Deployed simulates a long-lived deployment, in which the clock (Now) may advance by years.
 	// The nodes are listed in Names and start without rows. They serve requests through
 	// Node.Handler, and reject a new release if it performs worse on their rows.
 	Deployed bool
 
-	// The following fields are for experiments. Names lists the nodes. They train through the
-	// simulation in Lab, rather than on the rows in Parts. If Algorithm is not nil, nodes and
-	// coordinators use it instead of the job's algorithm. Available reports whether a node can
-	// participate in a round; if it is nil, all nodes can.
+	// The following fields are for experiments. Names lists the nodes, which get their training
+	// examples from Lab instead of Parts. If Algorithm is not nil, nodes and coordinators use it
+	// instead of the job's algorithm. Available reports whether a node can participate in a round.
+	// If Available is nil, all nodes can participate.
 	Names     []string
 	Lab       node.Simulation
 	Algorithm jobspec.Builder
@@ -94,20 +95,23 @@ type FederationConfig struct {
 
 // Federation is a running federation.
 type Federation struct {
-	cfg       FederationConfig
-	root      *x509.Certificate
-	authority *seal.Root       // nil after a restart, because the root key is not saved
+	cfg  FederationConfig
+	root *x509.Certificate
+	// authority holds the root key. It is nil in a restarted federation, because the root key is
+	// never saved to disk.
+	authority *seal.Root
 	operator  *seal.Credential // credential of an operator
 
 	identities []*coordinatorIdentity
 	voters     []coordinator.Voter
 	mu         sync.Mutex // guards running, killed, and each node's cancel function
 	running    map[string]*runningCoordinator
-	killed     map[string]coordinatorSetup // for Restart
-	nodes      map[string]*runningNode
-	names      []string // node names
-	ctx        context.Context
-	cancel     context.CancelFunc
+	// killed holds, by name, what Restart needs to start each killed coordinator again.
+	killed map[string]coordinatorSetup
+	nodes  map[string]*runningNode
+	names  []string // node names
+	ctx    context.Context
+	cancel context.CancelFunc
 	// healthy is cancelled when a coordinator or node stops unexpectedly. Its cause is the error.
 	healthy context.Context
 	fail    context.CancelCauseFunc
@@ -253,7 +257,7 @@ func (f *Federation) Close() error {
 		errs = append(errs, <-m.done)
 	}
 	for _, m := range f.killed {
-		<-m.done // the error of a killed coordinator does not matter
+		<-m.done // Wait for the killed coordinator to exit, and ignore its error.
 	}
 	f.running, f.killed = map[string]*runningCoordinator{}, map[string]coordinatorSetup{}
 	return ignoreClosed(errors.Join(errs...))

@@ -9,15 +9,15 @@ import (
 )
 
 // LeaderKill tests failover by killing the leader during a training round, as a power cut would. It
-// picks the worst moment: when the leader holds both a committed batch of the round and an update
-// that is stored but not yet committed.
+// picks the worst moment: the leader has committed one batch of the round's updates, and has stored
+// another update that is not committed yet.
 //
 // To create that state, LeaderKill cuts network links just before nodes send their updates. The
-// first node can reach only the leader, and the last node cannot reach any coordinator. Once the
-// leader has committed its own batch, the last node is allowed to reach the leader. When the leader
-// has stored that node's update, the leader is killed and all links are restored. If leadership
-// changes before then, which can happen on an overloaded machine, the round continues normally and
-// the next round becomes the target.
+// first node in Federation.Nodes can reach only the leader, and the last node cannot reach any
+// coordinator. Once the leader has committed a batch of the updates that it received, the last node
+// is allowed to reach the leader. When the leader has stored that node's update, the leader is
+// killed and all links are restored. On an overloaded machine, leadership can change before then.
+// The round then continues normally, and LeaderKill tries again in the next round.
 //
 // The federation's observers must call Sending and the callbacks that Observer returns. Use Attach
 // to set the federation. For masked jobs, see At.
@@ -26,20 +26,26 @@ type LeaderKill struct {
 	network *Network
 	now     func() time.Time
 
-	mu      sync.Mutex // guards the fields below
-	round   uint64     // target round
-	f       *Federation
-	term    uint64 // Raft term of the leader, or of the victim after the kill
+	mu    sync.Mutex // guards the fields below
+	round uint64     // round in which to kill the leader
+	f     *Federation
+	// term is the current leader's Raft term. After the kill, it remains the term of the killed
+	// leader.
+	term    uint64
 	leader  string
 	attempt uint32
-	// true if the leader has committed a batch of the updates it received in this attempt
-	batched      bool
-	waiting      bool // true if the last node is about to send its update
+	// batched is true once the leader has committed a batch of the updates that it received in the
+	// current attempt.
+	batched bool
+	// waiting is true once the last node in the federation's list is about to send its update. That
+	// node is kept disconnected until the leader has committed a batch.
+	waiting      bool
 	victim       string
 	diedAt       time.Time
 	failoverTime time.Duration
-	step         string        // step of a masked round at which to kill the leader; see At
-	dead         chan struct{} // closed once the leader has been killed at that step
+	step         string // step of a masked round at which to kill the leader; see At
+	// dead is closed once the leader has been killed at the chosen step of a masked round.
+	dead chan struct{}
 }
 
 // NewLeaderKill prepares to kill the leader in a round of a job.
@@ -86,7 +92,9 @@ func (k *LeaderKill) leading(name string, term uint64) {
 	}
 	k.leader, k.term, k.batched = name, term, false
 	if k.attempt > 0 {
-		// Another coordinator may already have this round's updates, so target the next round.
+		// Leadership changed in the middle of the round, so another coordinator may already have
+		// the round's updates. Restore the network links, and kill the leader in the next round
+		// instead.
 		k.round, k.attempt, k.waiting = k.round+1, 0, false
 		k.heal()
 	}
@@ -122,14 +130,17 @@ func (k *LeaderKill) Sending(node, job string, round uint64, attempt uint32) {
 func (k *LeaderKill) beginAttempt(attempt uint32) {
 	if attempt > k.attempt {
 		if k.attempt > 0 {
-			k.heal() // the last node is still trying to send its update for the abandoned attempt
+			// Restore all network links. The node that was disconnected in the abandoned attempt is
+			// still trying to send its update.
+			k.heal()
 		}
 		k.attempt, k.batched, k.waiting = attempt, false, false
 	}
 }
 
-// releaseLastNode lets the last node reach the leader, provided that the node is waiting and the
-// leader has committed a batch. The caller holds k.mu.
+// releaseLastNode reconnects the federation's last node to the leader, so that the node's delayed
+// update can arrive and trigger the kill. It does so only once the node is about to send and the
+// leader has committed a batch of other updates. The caller holds k.mu.
 func (k *LeaderKill) releaseLastNode() {
 	if k.waiting && k.batched {
 		nodes := k.f.Nodes()
@@ -142,8 +153,9 @@ func (k *LeaderKill) followers() []string {
 	return slices.DeleteFunc(k.f.Coordinators(), func(name string) bool { return name == k.leader })
 }
 
-// onBatch records that the leader has committed its first batch. After the kill, it records the
-// failover time when the first batch of a newer term is committed.
+// onBatch is called when a batch of updates is committed. Before the kill, it records that the
+// leader has committed a batch, which is a precondition for the kill. After the kill, the first
+// batch in a newer Raft term ends the failover, and onBatch records how long the failover took.
 func (k *LeaderKill) onBatch(name string, e coordinator.RoundEvent, b coordinator.BatchEvent) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -160,7 +172,9 @@ func (k *LeaderKill) onBatch(name string, e coordinator.RoundEvent, b coordinato
 	}
 }
 
-// onSpooled kills the leader if it has just stored the last node's update.
+// onSpooled is called when a coordinator has stored a node's update but not yet committed it. If
+// the leader has stored the delayed update of the federation's last node, onSpooled kills the
+// leader.
 func (k *LeaderKill) onSpooled(name string, e coordinator.RoundEvent, node string) {
 	k.mu.Lock()
 	if k.victim != "" || !k.waiting || !k.batched || name != k.leader || e.Job != k.job ||

@@ -17,8 +17,8 @@ func NewMemoryNetwork() *Network {
 	return n
 }
 
-// memoryBufferSize is the number of bytes that a connection buffers in each direction, enough for
-// one TLS record.
+// memoryBufferSize is the number of bytes that an in-memory connection buffers in each direction.
+// It is enough for one TLS record.
 const memoryBufferSize = 17 << 10
 
 // memoryListener is a listener on an in-memory network.
@@ -76,7 +76,8 @@ func (n *Network) dialMemory(ctx context.Context, address string) (net.Conn, err
 // dialerAddr is the local address of every outgoing in-memory connection.
 var dialerAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 
-// memoryConn adds addresses to a connection.
+// memoryConn is an in-memory connection that reports a local and a remote address, as a TCP
+// connection does.
 type memoryConn struct {
 	net.Conn
 	local, remote net.Addr

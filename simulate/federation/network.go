@@ -113,8 +113,8 @@ func (n *Network) dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// Cut closes all connections from one endpoint (from) to the given other endpoints (to), and blocks
-// new ones.
+// Cut closes all connections that the first named endpoint has opened to the other named endpoints,
+// and blocks new connections in that direction.
 func (n *Network) Cut(from string, to ...string) {
 	n.mu.Lock()
 	var closing []*linkConn
@@ -148,7 +148,7 @@ func (n *Network) Rejoin(name string, others ...string) {
 	}
 }
 
-// Heal undoes Cut: it allows connections from one endpoint (from) to the given other endpoints (to)
+// Heal undoes Cut. It allows the first named endpoint to connect to the other named endpoints
 // again.
 func (n *Network) Heal(from string, to ...string) {
 	n.mu.Lock()
@@ -180,8 +180,8 @@ func (c *linkConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write counts the bytes and copies them to the network's capture writer before the peer can read
-// them.
+// Write writes b to the connection. It first adds b to the traffic count and copies it to the
+// network's capture writer, so that both are up to date before the peer can read the bytes.
 func (c *linkConn) Write(b []byte) (int, error) {
 	c.network.recordTraffic(b, c.link.from)
 	return c.Conn.Write(b)
@@ -196,6 +196,7 @@ func (n *Network) recordTraffic(b []byte, sender string) {
 		n.sent[sender] += int64(len(b))
 	}
 	if n.capture != nil {
-		_, _ = n.capture.Write(b) // the writer is a test's in-memory buffer
+		// The error can be ignored, because tests capture traffic in an in-memory buffer.
+		_, _ = n.capture.Write(b)
 	}
 }

@@ -45,7 +45,7 @@ func (f *Federation) nodeNames() (names []string) {
 	return names
 }
 
-// startNodes sets up each node with the begin callback, at most four nodes at a time. If all calls
+// startNodes calls the callback to set up each node, for at most four nodes at a time. If all calls
 // succeed, it starts the nodes.
 func (f *Federation) startNodes(begin func(i int, e *runningNode) error) error {
 	f.names = f.nodeNames()
@@ -65,7 +65,8 @@ func (f *Federation) startNodes(begin func(i int, e *runningNode) error) error {
 		}
 		f.nodes[f.names[i]] = e
 	}
-	// start only after f.nodes is complete, because observers may read it
+	// Start the nodes only after all of them have been added to f.nodes, because a running node's
+	// observer may read that map.
 	for i := 0; err == nil && i < len(edges); i++ {
 		f.runNode(edges[i])
 	}

@@ -106,8 +106,8 @@ func (a *failoverConn) NewStream(
 // electionTimeout is the maximum time to wait for the coordinators to elect a leader.
 const electionTimeout = 30 * time.Second
 
-// Retry repeats the given call for as long as it fails with code Unavailable or with one of the
-// additional codes (the yet argument). It gives up after 30 seconds, or when a coordinator or node
+// Retry repeats a call while it fails with the gRPC code Unavailable, or with any of the codes that
+// are passed as additional arguments. It gives up after 30 seconds, or when a coordinator or node
 // has failed.
 func (f *Federation) Retry(
 	ctx context.Context, call func(ctx context.Context) error, yet ...codes.Code,
@@ -139,7 +139,7 @@ func backOff(ctx context.Context) {
 }
 
 // WaitJob waits until a job ends, even across coordinator failures, and returns its final status.
-// The optional callback (each) is called with every status that arrives.
+// If the callback is not nil, it is called with every status that arrives.
 func (f *Federation) WaitJob(
 	ctx context.Context, name string, each func(*choirv1.JobStatus),
 ) (*choirv1.JobStatus, error) {
@@ -179,7 +179,9 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 				return s, err
 			}
 		}
-		// not Retry's context: the stream outlives this call
+		// Open the stream with ctx, and not with the context that Retry passes to the callback.
+		// That context is cancelled when Retry returns, but the stream must stay open for later
+		// statuses.
 		err = f.Retry(ctx, func(context.Context) error {
 			// Disable WaitForReady: it would block forever if the chosen coordinator has just been
 			// killed.
@@ -189,7 +191,9 @@ func (f *Federation) WatchJob(ctx context.Context, name string) func() (*choirv1
 				s, err = stream.Recv()
 			}
 			return err
-		}, codes.NotFound) // a follower may not have the job yet
+			// Also retry on NotFound, because the job may not have been replicated to this coordinator
+			// yet.
+		}, codes.NotFound)
 		return s, err
 	}
 }
@@ -215,7 +219,9 @@ type chunkStream = grpc.ServerStreamingClient[choirv1.BlobChunk]
 func (f *Federation) download(
 	ctx context.Context, open func() (chunkStream, error),
 ) (body []byte, err error) {
-	_ = f.Retry(ctx, func(context.Context) error { // the stream is not subject to Retry's timeout
+	// The callback ignores Retry's context, so that Retry's timeout does not interrupt a long
+	// download.
+	_ = f.Retry(ctx, func(context.Context) error {
 		var stream chunkStream
 		if stream, err = open(); err == nil {
 			body, err = readStream(stream.Recv)

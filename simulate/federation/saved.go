@@ -84,7 +84,7 @@ func (f *Federation) markBootstrapping() error {
 	return seal.WriteFile(filepath.Join(f.cfg.Dir, bootstrapFile), nil)
 }
 
-// save writes the file that readSaved reads.
+// save writes the file from which the federation can be restarted.
 func (f *Federation) save() error {
 	c := savedFederation{Of: f.cfg.Lasting, Root: f.root.Raw, Chain: f.operator.Chain,
 		Key: f.operator.Key.Seed(), Identities: f.identities, Nodes: f.names}
@@ -158,7 +158,9 @@ func (f *Federation) restart(c *savedFederation) (err error) {
 	if err == nil {
 		err = f.startCoordinators()
 	}
-	if err == nil { // wait for the coordinators: a starting node may need to renew its certificate
+	// Wait until the coordinators respond before starting the nodes, because a node may need to
+	// renew its certificate when it starts.
+	if err == nil {
 		err = f.Retry(f.ctx, func(ctx context.Context) error {
 			_, err := f.Operator().GetStatus(ctx, &choirv1.StatusRequest{})
 			return err

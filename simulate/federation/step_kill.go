@@ -36,7 +36,9 @@ func (k *LeaderKill) Step(job string, round uint64, _ uint32, step string) {
 	k.mu.Unlock()
 }
 
-// onRoundClosed records the failover time if the leader was killed in the last step.
+// onRoundClosed records how long the failover took if the leader was killed in the last step of a
+// masked round. No later step begins in that case, so the end of the round marks the end of the
+// failover.
 func (k *LeaderKill) onRoundClosed(_ string, e coordinator.RoundEvent) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -45,8 +47,9 @@ func (k *LeaderKill) onRoundClosed(_ string, e coordinator.RoundEvent) {
 	}
 }
 
-// onStepEnded records the failover time when the step in which the leader was killed ends. The step
-// can only end once there is a new leader. The caller holds k.mu.
+// onStepEnded is called when a step of a masked round ends. If the leader was killed in that step,
+// the step could only end under a new leader, so onStepEnded records how long the failover took.
+// The caller holds k.mu.
 func (k *LeaderKill) onStepEnded() {
 	if k.victim != "" && k.failoverTime == 0 {
 		k.failoverTime = k.now().Sub(k.diedAt)

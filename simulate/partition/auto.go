@@ -2,7 +2,8 @@ package partition
 
 import "math/rand/v2"
 
-// autoKind is the partition kind that Settings.For resolves based on the examples.
+// autoKind is the value of Settings.Kind that selects a partition automatically. The method
+// Settings.For makes that choice based on the examples.
 const autoKind = "auto"
 
 const (
@@ -11,9 +12,10 @@ const (
 	minAutoExamples = 50  // minimum average number of examples per node
 )
 
-// For replaces kind auto with a partition that suits the examples. It partitions by owner if the
-// examples have owners, with label skew if there are classes and enough examples, and otherwise
-// uniformly at random. Settings of any other kind are returned unchanged.
+// For returns the settings with the kind "auto" replaced by a kind that suits the examples. If the
+// examples have owners, it partitions by owner. Otherwise, it uses label skew if there are classes
+// and enough examples. In all other cases, it partitions uniformly at random. Settings of any other
+// kind are returned unchanged.
 func (s Settings) For(x Examples) Settings {
 	if s != (Settings{Kind: autoKind, Nodes: s.Nodes}) {
 		return s
@@ -36,7 +38,8 @@ func (s Settings) For(x Examples) Settings {
 	return s
 }
 
-// auto implements kind auto for callers that do not call For first.
+// auto is the Partitioner for the kind "auto". It is used if the caller has not replaced that kind
+// by calling Settings.For, and it makes the same choice once it receives the examples.
 type auto struct{}
 
 // Nodes implements Sized.

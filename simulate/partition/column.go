@@ -46,7 +46,9 @@ func (c Column) groups(x Examples) ([]int32, error) {
 func (c Column) Nodes(x Examples) int {
 	groups, err := c.groups(x)
 	if err != nil {
-		return 1 // Divide reports the error
+		// Nodes cannot return an error. The later call to Divide fails in the same way and reports
+		// it.
+		return 1
 	}
 	seen := map[int32]bool{}
 	for _, g := range groups {

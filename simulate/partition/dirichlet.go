@@ -11,8 +11,8 @@ import (
 // Dirichlet distributes the examples of each label among the nodes in proportions drawn from
 // Dir(Alpha) (Hsu et al. 2019, in the form used by Li et al. 2022, §4.1). With a smaller Alpha,
 // each node is dominated by fewer labels. As in Li et al., a node that already has the mean number
-// of examples receives none of the remaining labels, and the partition is redrawn until every node
-// has at least Least examples.
+// of examples receives none of the remaining labels. The partition is redrawn until every node has
+// the minimum number of examples, which the field Least sets.
 type Dirichlet struct {
 	Alpha float64 // concentration, above 0
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
@@ -21,8 +21,11 @@ type Dirichlet struct {
 }
 
 const (
-	maxDraws          = 200 // attempts before the partition fails
-	drawsPerCandidate = 20  // attempts per candidate when searching for a node count to suggest
+	// maxDraws is the number of random partitions that are tried before giving up.
+	maxDraws = 200
+	// If no random partition is valid, the error suggests a smaller number of nodes.
+	// drawsPerCandidate is the number of partitions that are tried for each possible suggestion.
+	drawsPerCandidate = 20
 )
 
 // Divide implements Partitioner.
@@ -56,8 +59,8 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 	return parts
 }
 
-// drawWithMinSize draws partitions until every node has a minimum number of examples. The asked
-// argument is that minimum; 0 selects the default.
+// drawWithMinSize draws random partitions until it finds one in which every node has the requested
+// minimum number of examples. A minimum of 0 selects the default.
 //
 // If all draws fail, the error suggests a setting that would work. This is either the largest
 // minimum that any draw achieved, or the largest number of nodes for which a draw succeeds.
@@ -102,11 +105,11 @@ func drawWithMinSize(
 			"use at most %d %s, or increase %s", maxDraws, nodes, fewer, noun, parameter))
 }
 
-// largestFitting uses binary search to find the largest number below n that the fits callback
-// accepts. The callback must accept 1. If it accepts a number, it must also accept all smaller
-// numbers.
+// largestFitting uses binary search to find the largest number below n for which the callback
+// returns true. The callback must return true for 1. If it returns true for a number, it must also
+// return true for all smaller numbers.
 func largestFitting(n int, fits func(n int) bool) int {
-	low, high := 1, n // low fits, high does not
+	low, high := 1, n // invariant: fits(low) is true, and high is too large
 	for high-low > 1 {
 		if middle := (low + high) / 2; fits(middle) {
 			low = middle

@@ -50,7 +50,7 @@ type Spread struct {
 	Labels float64
 }
 
-// Spread summarises the picture.
+// Spread returns summary statistics of the number of examples and labels per node.
 func (p Picture) Spread() Spread {
 	if len(p.Examples) == 0 {
 		return Spread{}

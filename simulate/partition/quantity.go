@@ -9,7 +9,7 @@ import (
 
 // QuantityDirichlet assigns random examples in amounts drawn from Dir(Alpha) (Li et al. 2022, §4.3,
 // q ~ Dir). Nodes differ only in their number of examples. The amounts are redrawn until every node
-// has at least Least examples.
+// has the minimum number of examples, which the field Least sets.
 type QuantityDirichlet struct {
 	Alpha float64 // concentration, above 0
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
@@ -30,10 +30,13 @@ func (q QuantityDirichlet) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 	return drawWithMinSize(draw, len(order), nodes, q.Least, "alpha")
 }
 
-// QuantityLogNormal gives each node Least random examples, and distributes the rest in proportion
-// to exp(Sigma·z), where z is drawn for each node from the standard normal distribution.
+// QuantityLogNormal first gives each node a minimum number of random examples (the field Least). It
+// distributes the rest in proportion to exp(Sigma·z), where z is drawn for each node from the
+// standard normal distribution.
 type QuantityLogNormal struct {
-	Sigma float64 // 0 gives equal sizes, as IID does
+	// Sigma controls how much the nodes' numbers of examples differ. 0 gives all nodes the same
+	// number.
+	Sigma float64
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
 	// per node if that is smaller.
 	Least int
@@ -51,10 +54,13 @@ func (q QuantityLogNormal) Divide(x Examples, nodes int, rng *rand.Rand) ([][]in
 	return splitWithMinSize(q.Least, shares, shuffled(len(x.Labels), rng))
 }
 
-// QuantityPowerLaw gives each node Least random examples, and distributes the rest in proportion to
-// r^-Exponent (Zipf's law), where r is the node's rank in a random order, starting at 1.
+// QuantityPowerLaw first gives each node a minimum number of random examples (the field Least). It
+// distributes the rest in proportion to r^-Exponent (Zipf's law), where r is the node's rank in a
+// random order, starting at 1.
 type QuantityPowerLaw struct {
-	Exponent float64 // 0 gives equal sizes, as IID does
+	// Exponent controls how much the nodes' numbers of examples differ. 0 gives all nodes the same
+	// number.
+	Exponent float64
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
 	// per node if that is smaller.
 	Least int

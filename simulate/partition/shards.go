@@ -9,8 +9,9 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Shards sorts the examples by label, cuts them into shards of equal size, and gives Each random
-// shards to every node (McMahan et al. 2017, §3). Most nodes then have few labels.
+// Shards sorts the examples by label, cuts them into shards of equal size, and assigns the shards
+// to nodes at random (McMahan et al. 2017, §3). Most nodes then have few labels. The field Each is
+// the number of shards per node.
 type Shards struct{ Each int }
 
 // Divide implements Partitioner.

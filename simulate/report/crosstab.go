@@ -9,8 +9,9 @@ import (
 	"choir.example/simulate"
 )
 
-// Cross is a two-way table with the accuracy of one Setup in each cell. Its axes are either two
-// settings that a sweep varies, or the rows and columns of a table in a paper.
+// Cross is a two-way table of accuracies. Each cell describes one combination of experiment
+// settings (a Setup). The axes are either two settings that a parameter sweep varies, or the rows
+// and columns of a table in a paper.
 type Cross struct {
 	Title, RowKey, ColumnKey string
 	Rows, Columns            []string
@@ -19,16 +20,20 @@ type Cross struct {
 	Diverged                 bool     // at least one cell has runs that diverged
 }
 
-// Cell holds the accuracy of one setup in a Cross.
+// Cell is one cell of a Cross table. It holds the accuracy for one combination of experiment
+// settings.
 type Cell struct {
-	Mean      float64 // NaN if there is no run
+	Mean      float64 // Mean is the mean accuracy over the seeds, or NaN if there is no run.
 	Text      string
 	Published string // the published result, if there is one
 	Diverged  string // how many runs diverged, if any
-	Share     int    // Mean scaled to the table's range, 0 to 100; sets the shading
+	// Share sets the cell's shading. It is the mean accuracy on a scale from 0 (the table's lowest)
+	// to 100 (the table's highest).
+	Share int
 }
 
-// Crosses arranges the setups' accuracies in two-way tables.
+// Crosses returns two-way tables that compare the accuracies reached with different experiment
+// settings.
 func (r *Report) Crosses() (all []*Cross) {
 	if !r.Classifies() {
 		return nil
@@ -100,9 +105,9 @@ func indexOrAppend(list *[]string, name string) int {
 	return len(*list) - 1
 }
 
-// headlineAccuracy returns the accuracy to show for a setup, which is normally the final accuracy.
-// If a published accuracy exists, it instead measures the setup's accuracy over the same rounds as
-// the publication, and also returns the published value.
+// headlineAccuracy returns the accuracy to show in a table cell, which is normally the final
+// accuracy. If a paper reports an accuracy for the same settings, headlineAccuracy uses the same
+// rounds as the paper, and also returns the paper's value.
 func (s *Setup) headlineAccuracy() (found Spread, published string) {
 	for _, e := range s.Expected() {
 		if e.Metric == "accuracy" {

@@ -16,15 +16,17 @@ import (
 // embedded in a page. The field Of holds a caption, for a chart that has no title.
 type Figure struct{ File, SVG, Of string }
 
-// panel is a group of setups whose curves share a chart.
+// panel is one chart of learning curves. It has a curve for each of its setups (combinations of
+// experiment settings).
 type panel struct {
 	title  string
 	setups []*Setup
 	names  []string // legend entry for each setup
 }
 
-// panels divides the setups among charts. Setups share a chart if they are in the same row of a
-// table, or belong to the same experiment. No chart has more setups than there are colours.
+// panels decides which learning curves are drawn in the same chart. There is one curve for each
+// Setup. Curves share a chart if they belong to the same row of a table, or to the same experiment.
+// No chart has more curves than there are colours.
 func (r *Report) panels() (all []panel) {
 	add := func(title string, s *Setup, name string) {
 		i := slices.IndexFunc(all,
@@ -79,8 +81,8 @@ func (r *Report) Figures() (all []Figure) {
 	return all
 }
 
-// Partitions returns charts of how the examples are partitioned among nodes, for the first seed of
-// each setup. Setups with the same partition share a chart.
+// Partitions returns charts of how the examples are partitioned among nodes. It uses the first seed
+// of each Setup, and draws identical partitions only once.
 func (r *Report) Partitions() (all []Figure) {
 	for _, s := range r.Setups {
 		p := s.Runs[0].Picture
@@ -100,7 +102,8 @@ func (r *Report) Partitions() (all []Figure) {
 func accuracyOf(m simulate.Measured) float64 { return m.Accuracy }
 func lossOf(m simulate.Measured) float64     { return m.Loss }
 
-// chart draws a line for each setup, with a band for the range of its seeds.
+// chart plots a metric over the rounds, with one line for each Setup. A band around each line shows
+// the metric's range over the seeds.
 func (p panel) chart(what, x string, of func(simulate.Measured) float64) plot.Chart {
 	c := plot.Chart{Title: truncate(p.title, maxTitleLength-len(what)) + ": " + what, XLabel: x}
 	for i, s := range p.setups {
@@ -166,7 +169,9 @@ func (p panel) trafficUnit() (unit float64, word string, known bool) {
 		}
 		total = max(total, s.cumulativeBytes([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
 	}
-	unit, word = format.ByteUnit(total / 10) // so that the axis extends to at least 10
+	// Choose the unit for a tenth of the total, so that the axis shows 5000 MB, for example, rather
+	// than 5 GB.
+	unit, word = format.ByteUnit(total / 10)
 	return unit, word, true
 }
 

@@ -31,8 +31,8 @@ func addCustomParts(own simulate.Own, values map[string]string) {
 	}
 }
 
-// visitedRef identifies a pointer, map or slice that the describe function is visiting, so that it
-// can detect cycles.
+// visitedRef identifies a pointer, map or slice that is currently being formatted. The describe
+// function uses it to detect cyclic data structures.
 type visitedRef struct {
 	address uintptr
 	of      reflect.Type
@@ -84,7 +84,7 @@ func describe(v reflect.Value, visiting map[visitedRef]bool) string {
 		return v.Type().String()
 	case reflect.String:
 		return fmt.Sprintf("%q", v.String())
-	default: // %#v calls no String method
+	default: // Format all other values with %#v, which ignores any String method.
 		return fmt.Sprintf("%#v", v)
 	}
 	return "{" + strings.Join(items, ",") + "}"

@@ -15,8 +15,8 @@ import (
 // it.
 type input struct {
 	key    string
-	digest string // empty if the run did not record it
-	path   string // empty if the experiment does not name it
+	digest string // digest of the content; empty if the run did not record one
+	path   string // empty if the experiment's settings give no path
 }
 
 // same reports whether two inputs have the same content. If they have no digests, it compares their

@@ -8,8 +8,9 @@ import (
 	"choir.example/simulate"
 )
 
-// Metrics other than accuracy, AUC and loss are reported only for the final model, under the keys
-// that the label's task defines.
+// Accuracy, AUC and loss are reported for each evaluated round. All other metrics are reported only
+// for the final model. The prediction task, such as classification or regression, defines their
+// keys.
 
 // perRoundMetrics lists the metrics that a report tracks round by round.
 var perRoundMetrics = []string{"accuracy", "auc", "log_loss", "perplexity"}
@@ -47,8 +48,8 @@ func (r *Report) OnlyLoss() bool {
 	return !r.Classifies() && slices.Equal(r.Others(), []string{"loss"})
 }
 
-// Other returns the mean and range, over the setup's seeds, of one of the metrics that
-// Report.Others lists. All fields are NaN if the setup does not have that metric.
+// Other returns the mean and range over the seeds of the named metric, which must be one of those
+// that Report.Others returns. All fields are NaN if these runs do not have the metric.
 func (s *Setup) Other(name string) Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		value, ok := r.Result.Figures[name]

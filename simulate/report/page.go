@@ -190,10 +190,12 @@ func (r *Run) row(s *Setup, keys []string) []string {
 	}
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	f := r.Result
-	accuracy, loss, auc := "", "", "" // empty for a run that did not finish
+	accuracy, loss, auc := "", "", "" // These cells stay empty for a run that did not finish.
 	if f.Ended() {
 		accuracy, loss = number(f.Final.Accuracy), number(f.Final.Loss)
-		if f.Decides == "loss" { // the trainer reports no accuracy
+		// The primary metric is the loss if an external trainer reports no accuracy. Leave the
+		// accuracy cell empty in that case.
+		if f.Decides == "loss" {
 			accuracy = ""
 		}
 		if f.Final.AUC != nil {

@@ -10,8 +10,8 @@ import (
 	"choir.example/simulate"
 )
 
-// Published compares a published result, such as one from a paper (the field Theirs), with the
-// result of the runs in the report (the field Ours).
+// Published compares a published result, such as one from a paper, with the result of the report's
+// runs. The field Theirs holds the published value, and the field Ours holds the measured value.
 type Published struct {
 	Label  string
 	What   string // the quantity compared, such as "accuracy after round 10"
@@ -20,8 +20,8 @@ type Published struct {
 	Source string
 }
 
-// ignoredKeys lists the settings that a user may change in a built-in experiment while still being
-// able to compare it with its published results.
+// ignoredKeys lists settings that do not affect the comparison with published results. A built-in
+// experiment is still compared with its paper if the user changes only these settings.
 var ignoredKeys = []string{"rounds", "evaluation.every", "evaluation.average",
 	"evaluation.rounds_to",
 	"target.accuracy", "fidelity", filedigest.Data}
@@ -34,7 +34,9 @@ func (s *Setup) Expected() []simulate.Expected {
 		return nil
 	}
 	data := &s.Runs[0].Experiment.Data
-	if data.Schema != b.Data.Schema { // the experiment runs on the user's own data
+	// The schema differs from that of the built-in experiment, so the run used the user's own data.
+	// The published results do not apply to that data.
+	if data.Schema != b.Data.Schema {
 		return nil
 	}
 	if data.Path != "" {
@@ -50,7 +52,9 @@ func (s *Setup) Expected() []simulate.Expected {
 	for _, e := range b.Expected {
 		if whole := e.Metric != "accuracy" || len(e.Rounds) > 0 ||
 			values["rounds"] == s.values["rounds"]; whole {
-			out = append(out, e) // a final accuracy is skipped if the number of rounds differs
+			// The published result is comparable. The condition above excludes only a final
+			// accuracy that was measured after a different number of rounds.
+			out = append(out, e)
 		}
 	}
 	return out
@@ -73,7 +77,9 @@ func (r *Report) Published() (all []Published) {
 			})
 			p := Published{Label: s.Label, What: describeMetric(e), Theirs: e.Unit(e.Value),
 				Ours: formatSpread(found, e.Unit), Source: e.From}
-			if n > 0 && n < len(s.Runs) { // the mean excludes runs that never reached the accuracy
+			// Some runs have no value, for example because they never reached the target accuracy.
+			// State how many runs the mean is based on.
+			if n > 0 && n < len(s.Runs) {
 				p.Ours += fmt.Sprintf(" in %d of %d runs", n, len(s.Runs))
 			}
 			if e.Spread > 0 {

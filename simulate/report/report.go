@@ -26,19 +26,21 @@ import (
 type Run struct {
 	Experiment simulate.Experiment
 	Result     *simulate.Result
-	Points     []simulate.Point   // one per round; if nil, the report shows no traffic
-	Picture    *partition.Picture // how examples are partitioned among nodes; nil if unknown
+	// Points has one entry per round. If it is nil, the report omits the network traffic.
+	Points  []simulate.Point
+	Picture *partition.Picture // how examples are partitioned among nodes; nil if unknown
 }
 
-// Report holds runs grouped into setups, sorted by label.
+// Report holds the runs to present. Runs that differ only in their seed form one Setup, and the
+// setups are sorted by label.
 type Report struct {
 	Setups   []*Setup
 	warnings []string
 }
 
-// Doubts returns the report's warnings. There are warnings for clipped updates, for inputs that
-// cannot be verified, and for runs that have the same setup and seed but produced different models.
-// In the last case, the report uses only the first run.
+// Doubts returns the report's warnings. The report warns about clipped updates, and about inputs
+// that cannot be verified. It also warns if two runs have the same settings and seed but produced
+// different models. In that case, it uses only the first run.
 func (r *Report) Doubts() []string { return r.warnings }
 
 // Setup is one combination of experiment settings together with its runs, one per seed.
@@ -101,8 +103,8 @@ func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
 	return slices.Collect(maps.Values(bySetup))
 }
 
-// isDuplicate reports whether two runs of one setup have the same seed. It adds a warning if they
-// nevertheless produced different models.
+// isDuplicate reports whether two runs with the same settings also have the same seed. Such runs
+// should produce the same model, so it adds a warning if they did not.
 func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 	if a.Seed == b.Seed && a.ModelDigest != b.ModelDigest {
 		r.warnings = append(r.warnings,
@@ -116,9 +118,9 @@ func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 // Name returns the experiment's name.
 func (s *Setup) Name() string { return s.Runs[0].Experiment.Name }
 
-// flatten returns an experiment's settings as a map from dotted keys to values. The name callback
-// provides a display name for each input file. flatten omits the settings that may differ between
-// runs of one setup, such as the seeds.
+// flatten returns an experiment's settings as a map from dotted keys, such as strategy.name, to
+// values. The callback provides a display name for each input file. flatten omits settings such as
+// the seeds, which may differ between the runs of one Setup.
 func flatten(
 	x *simulate.Experiment, digests map[string]string, name func(key, path string) string,
 ) map[string]string {
@@ -141,10 +143,12 @@ func keyOf(values map[string]string) string {
 	return strings.Join(parts, "\n")
 }
 
-// labelSetups labels each setup with the experiment's name and the settings that vary among the
-// setups of that experiment. Keys that end in ".name", such as strategy.name, come first. If
-// strategy.name varies, for example, a label omits the strategy parameters that its setup does not
-// set, because they belong to other strategies.
+// labelSetups gives each Setup a label. The label consists of the experiment's name and the
+// settings that vary within that experiment. Keys that end in ".name", such as strategy.name, come
+// first.
+//
+// If such a key varies, a label omits the unset parameters of the same section. For example, when
+// strategies are compared, each label omits the parameters of the other strategies.
 func (r *Report) labelSetups() {
 	for _, group := range r.groups() {
 		varying := namesFirst(varyingKeys(group))
@@ -336,10 +340,10 @@ func (r *Report) AUCs() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.AUC().Mean) })
 }
 
-// meanOfLastRounds returns the mean of a metric over the run's last rounds; the setting
-// evaluation.average gives their number. Without averaging, it returns the value for the released
-// round or the last round. ok is false if nothing was measured or the run diverged. The values that
-// a run had before it diverged appear only in its learning curve.
+// meanOfLastRounds returns the mean of a metric over the run's last rounds. The setting
+// evaluation.average gives the number of rounds. If that number is at most 1, the result is the
+// value for the released round, which by default is the last round. ok is false if nothing was
+// measured or the run diverged.
 func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64, ok bool) {
 	series := r.Result.Series
 	if len(series) == 0 || r.Result.Diverged != "" {
@@ -359,8 +363,9 @@ func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64
 	return mean / float64(n), true
 }
 
-// Averages formats the number of final rounds over which the setups average their metrics, such as
-// "5 or 10". It returns "" if no setup averages.
+// Averages returns the number of final rounds over which the report's metrics are averaged, as
+// text. If the runs use different numbers, it lists them, as in "5 or 10". It returns "" if no run
+// averages its metrics.
 func (r *Report) Averages() string {
 	var counts []string
 	for _, s := range r.Setups {

@@ -67,7 +67,8 @@ func build(root, work string, id releaseVersion, all []binary) ([]binary, error)
 	for i := range all {
 		b := &all[i]
 		b.path = filepath.Join(work, "choir_"+b.platform())
-		// Use GOARM=6, because Raspberry Pi OS also installs armhf packages on ARMv6.
+		// Build 32-bit ARM binaries for ARMv6 (GOARM=6), because Raspberry Pi OS installs the armhf
+		// Debian package on ARMv6 processors too.
 		err := compile(root, b.path, id, "GOOS="+b.os, "GOARCH="+b.arch, "GOARM=6", "GOAMD64=v1",
 			"GOARM64=v8.0")
 		if err != nil {

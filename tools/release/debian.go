@@ -87,13 +87,15 @@ func writeDeb(out, work string, id releaseVersion, b binary, shared []file) erro
 	if err := os.CopyFS(staged.dir, maintainerScripts); err != nil {
 		return err
 	}
-	version := strings.ReplaceAll(id.name(), "-", "~") // ~ sorts a pre-release before the release
+	// Debian sorts "~" before everything else, so 1.0~rc1 is correctly treated as older than 1.0.
+	version := strings.ReplaceAll(id.name(), "-", "~")
 	staged.add(b.path, "/usr/bin/choir", "", 0o755)
 	staged.write("/usr/share/doc/choir/copyright", "", []byte(copyright))
 	staged.write("/usr/share/doc/choir/changelog.gz", "",
 		gzipped(fmt.Appendf(nil, changelog, version, maintainer, id.time.Format(time.RFC1123Z))))
 	staged.write("/usr/share/lintian/overrides/choir", "", []byte(lintianOverrides))
-	// Relative links in the documentation need this symlink.
+	// The documentation has relative links to deploy/, which the package installs in another
+	// directory. This symlink keeps those links working.
 	staged.add("../../choir/deploy", "/usr/share/doc/choir/deploy", files.TypeSymlink, 0)
 	for _, f := range shared {
 		staged.install(f)
@@ -177,7 +179,7 @@ func gzipped(text []byte) []byte {
 	var b bytes.Buffer
 	z, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
 	if err != nil {
-		panic(err) // the level is valid
+		panic(err) // this happens only if the compression level is invalid
 	}
 	z.Write(text) // writing to a buffer cannot fail
 	z.Close()

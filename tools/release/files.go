@@ -20,7 +20,7 @@ type file struct {
 func sharedFiles(root, work string, id releaseVersion, binaries []binary) ([]file, error) {
 	files, err := trackedFiles(root, "LICENSE", "README.md", "README.zh-CN.md", "CHANGELOG.md",
 		"docs", "deploy", "examples",
-		":(glob)**/DESIGN.md") // the documentation links to these files
+		":(glob)**/DESIGN.md") // Include the DESIGN.md files, because the documentation links to them.
 	if err != nil {
 		return nil, err
 	}

@@ -53,8 +53,8 @@ func writeImage(out, work string, id releaseVersion, binaries []binary, shared [
 	if err != nil {
 		return err
 	}
-	// Give containerd the fully qualified image name. It stores the name verbatim, and Docker looks
-	// images up by their fully qualified names.
+	// Use the fully qualified image name in the annotation for containerd. containerd stores the
+	// name unchanged, and Docker finds an image only under its fully qualified name.
 	names := map[string]string{"org.opencontainers.image.ref.name": name,
 		"io.containerd.image.name": "docker.io/library/" + name}
 	if err := l.AppendIndex(index, layout.WithAnnotations(names)); err != nil {
@@ -169,7 +169,9 @@ func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 func caCertificates() []byte {
 	all := []byte("# From Mozilla's NSS trust store. Licence: https://mozilla.org/MPL/2.0/\n")
 	for root := range bundle.Roots() {
-		if root.Constraint == nil { // skip constrained roots, because PEM cannot express constraints
+		// Skip root certificates that are trusted only under extra conditions, because a PEM file
+		// cannot express those conditions.
+		if root.Constraint == nil {
 			all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
 		}
 	}

@@ -42,8 +42,8 @@ func writeNPM(root, out, work string, id releaseVersion) error {
 	})
 }
 
-// wasmFiles builds choir.wasm and returns it with the matching wasm_exec.js from the Go toolchain
-// and their licences.
+// wasmFiles builds choir.wasm. It returns that file, the matching wasm_exec.js from the Go
+// toolchain, and the licence texts for both.
 func wasmFiles(root, work string) ([]file, error) {
 	program := filepath.Join(work, "choir.wasm")
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", program}

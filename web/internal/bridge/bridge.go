@@ -17,8 +17,8 @@ import (
 // Bridge makes predictions with one loaded release.
 type Bridge struct{ release *predict.Release }
 
-// Load loads a release file and returns a JSON description of the release. It retains the file
-// slice.
+// Load loads a release file and returns a JSON description of the release. It keeps a reference to
+// the slice, so the caller must not modify it afterwards.
 func (b *Bridge) Load(file []byte) string {
 	return encodeReply(func() (any, error) {
 		r, err := predict.Load(file)
@@ -48,7 +48,7 @@ func (b *Bridge) Predict(text string) string {
 		}
 		var r request
 		d := json.NewDecoder(strings.NewReader(text))
-		d.UseNumber() // so that large numeric ids keep their precision
+		d.UseNumber() // Do not decode numbers as float64, which would lose digits of large numeric ids.
 		if err := d.Decode(&r); err != nil {
 			return nil, fmt.Errorf("read request: %w", err)
 		}
