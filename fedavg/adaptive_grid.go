@@ -13,10 +13,11 @@ import (
 // to the magnitude of the updates.
 const CodecAdaptive = "adaptive"
 
-// At returns the algorithm to use in one round of a job with the adaptive codec. The steps argument
-// holds that round's quantisation step sizes, one for each vector of an update, and is empty in the
-// first round. The result's shapes, grids and Combine method use these step sizes. Validate
-// untrusted step sizes with CheckSteps first.
+// At returns the algorithm to use in one round of a job with the adaptive codec, which changes the
+// quantisation grids in every round. The slice holds the round's grid spacings (step sizes), one
+// for each vector of an update. It is empty in the first round. The returned algorithm uses these
+// step sizes for its shapes, its grids and its Combine method. Validate untrusted step sizes with
+// CheckSteps first.
 func (a *Algorithm) At(steps []int32) *Algorithm {
 	if !a.usesAdaptiveSteps() {
 		return a
@@ -26,9 +27,9 @@ func (a *Algorithm) At(steps []int32) *Algorithm {
 	return &at
 }
 
-// usesAdaptiveSteps reports whether the quantisation grids depend on the adaptive codec's step
-// sizes. It returns false with secure aggregation. Updates then stay on the fixed, fine grid, and
-// are rounded later, when they are masked.
+// usesAdaptiveSteps reports whether the adaptive codec sets the spacing of the quantisation grids
+// in each round. It returns false if the job uses secure aggregation. In such a job, updates are
+// first quantised on a fixed, fine grid, and are rounded again when they are masked.
 func (a *Algorithm) usesAdaptiveSteps() bool {
 	return a.Adaptive && !mechanism.MasksOf(a.Privacy).On
 }
@@ -55,8 +56,9 @@ func (a *Algorithm) GridOf(i int) codec.Grid {
 
 func gridAt(step int32) codec.Grid { return codec.Grid{Range: intcodec.StepSize(step) * MaxQ} }
 
-// stepOf returns the step size of an update's i-th vector. If updates are clipped, all vectors use
-// the step size of the first one (the delta), because they share one norm limit in grid units.
+// stepOf returns the quantisation step size of an update's i-th vector, as an exponent (see
+// intcodec.StepSize). If updates are clipped, all vectors use the step size of the first vector,
+// the delta. The reason is that one norm limit, measured in grid units, applies to all of them.
 func (a *Algorithm) stepOf(i int) int32 {
 	if a.Clip > 0 {
 		i = 0
@@ -67,8 +69,9 @@ func (a *Algorithm) stepOf(i int) int32 {
 	return min(intcodec.NearestStep(a.Grid.Step()), a.maxStep())
 }
 
-// maxStep returns the largest allowed step size. Rounding can increase the square of each
-// coordinate by step²/4. If updates are clipped, the limit keeps the total increase below a
+// maxStep returns the largest quantisation step size that the adaptive codec may choose, as an
+// exponent (see intcodec.StepSize). Rounding can increase the square of each coordinate by step²/4.
+// If updates are clipped, the step size is limited so that the total increase stays below a
 // sixteenth of the squared clip norm.
 func (a *Algorithm) maxStep() int32 {
 	if a.Clip == 0 {

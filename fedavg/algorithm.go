@@ -21,9 +21,12 @@ type Algorithm struct {
 	Rule     Rule              // robust rule; nil selects the weighted mean
 	Local    model.TrainConfig // local training; Seed is set in each round
 	Batch    int               // number of examples per training step
-	Grid     codec.Grid        // quantisation grid; if Adaptive, use GridOf instead
-	Adaptive bool              // whether the grids change in each round; see At
-	Coarse   bool              // whether trees are trained on coarse histograms
+	// Grid is the quantisation grid. If Adaptive is set, call GridOf to get the current round's
+	// grid instead.
+	Grid     codec.Grid
+	Adaptive bool // whether the grids change in each round; see At
+	// Coarse is true if nodes send smaller, less detailed histograms to train a tree model.
+	Coarse bool
 	// Stochastic selects stochastic rounding, seeded by the node and the round, instead of rounding
 	// to the nearest grid point.
 	Stochastic bool
@@ -31,17 +34,28 @@ type Algorithm struct {
 	WeightCap  int64   // maximum weight of an update, in [1, MaxWeight]
 	// Public holds unlabelled inputs for strategies that need them on the server. It is nil on
 	// nodes.
-	Public  []float32
-	Privacy Privacy   // all settings if nodes use DP-SGD; otherwise only secure aggregation
-	Sparse  bool      // whether zeros are omitted from encoded updates
-	Recount uint64    // number of rounds between rebuilds of a model's counts; 0 means never
-	Began   uint64    // last round before the current run's training rounds; see Work.Round
-	First   []float32 // initial parameters; if nil, Initial generates them
+	Public []float32
+	// Privacy holds the job's privacy settings if nodes train with DP-SGD. Otherwise it holds only
+	// the settings for secure aggregation.
+	Privacy Privacy
+	Sparse  bool // whether zeros are omitted from encoded updates
+	// Recount is the number of rounds in each run of a recurring job, and 0 for other jobs. Some
+	// recommenders count how often items follow each other, and recompute those counts in the first
+	// round of every run.
+	Recount uint64
+	// Began is the number of the last round before the current run started training. It is
+	// subtracted from a round number to find the round's position within the run.
+	Began uint64
+	First []float32 // initial parameters; if nil, Initial generates them
 
-	runningStats []model.Range // see Settings.Running
-	steps        []int32       // see At
-	head         model.Head
-	explicit     explicitSettings
+	// runningStats lists the parameters that hold running statistics, such as those of BatchNorm.
+	// It comes from Settings.Running.
+	runningStats []model.Range
+	// steps holds the quantisation step sizes of the current round if the adaptive codec is used.
+	// The At method sets it.
+	steps    []int32
+	head     model.Head
+	explicit explicitSettings
 }
 
 // Initial returns the initial model parameters. t holds the statistics of the federation's rows,
@@ -98,8 +112,9 @@ func (a *Algorithm) Check() error {
 	return nil
 }
 
-// checkLocalOptimiser rejects local optimisers for which model.TrainConfig.Travel cannot compute
-// the total step length. Strategies that divide by that length call it.
+// checkLocalOptimiser returns an error if the total length of the local optimiser's steps cannot be
+// computed (see model.TrainConfig.Travel), as with adaptive optimisers. It is called by strategies
+// that divide a node's delta by that length.
 func (a *Algorithm) checkLocalOptimiser(mu float64) error {
 	_, err := a.Local.Travel(1, mu)
 	return setting.In("local", err)
@@ -112,7 +127,8 @@ type checker interface{ Check(a *Algorithm) error }
 // combines them.
 func (a *Algorithm) Each() bool { return a.Rule != nil || a.Strategy.Needs().Each }
 
-// Shape describes the updates of this algorithm, without their evaluations.
+// Shape returns the vector lengths, limits and encodings that this algorithm's updates must follow.
+// The result does not cover the evaluation results that an update may also contain.
 func (a *Algorithm) Shape() Shape {
 	needs := a.Strategy.Needs()
 	s := Shape{Scalars: a.scalarsLen(), WeightCap: a.maxWeight(), Sparse: a.Sparse,
@@ -152,9 +168,12 @@ func (a *Algorithm) zeros(n int) [][]float32 {
 	return vs
 }
 
-// FirstState returns the server's initial state, which is all zeros. The state starts with the
-// strategy's vectors. Some robust rules keep their previous result; the state then continues with
-// that result, which has one vector in grid units for each vector of an update.
+// FirstState returns the initial value of the state that the server keeps between rounds. All its
+// values are zero.
+//
+// The strategy's vectors come first. If the robust rule needs its own result from the previous
+// round, the state also stores that result, in grid units. This adds one state vector for each
+// vector of an update.
 func (a *Algorithm) FirstState() [][]float32 { return a.zeros(a.stateVectors()) }
 
 // stateVectors returns the number of vectors in the server's state.
@@ -198,6 +217,6 @@ func (a *Algorithm) trainedNetwork() *model.Network {
 }
 
 // Size returns the length of a delta and of each state vector of a strategy. These vectors have one
-// element for each parameter that is trained by gradients. They exclude frozen layers, and
-// parameters that are computed by counting.
+// element for each parameter that is trained by gradient descent. They exclude frozen layers, and
+// parameters that are obtained by counting, such as a recommender's counts of item pairs.
 func (a *Algorithm) Size() int { return a.trainedNetwork().Size() - a.trainedNetwork().Frozen() }

@@ -37,8 +37,9 @@ type Arrival struct {
 	Begun  []float32 // the model that the buffer's last update started from; read-only
 	// Delta is the discount-weighted mean of the deltas, in parameter units. Arrive may modify it.
 	Delta []float64
-	// Discount is the mean of the discounts. It is 1 with a robust rule, because the rule computes
-	// Delta from deltas that are already discounted.
+	// Discount is the mean of the weights by which the updates were discounted for staleness. It is
+	// 1 if a robust rule is used, because each delta is then multiplied by its weight before the
+	// rule computes Delta.
 	Discount float64
 	Count    int // number of updates in the buffer
 	Fleet    int // number of nodes in the federation
@@ -77,9 +78,9 @@ type Buffered struct {
 }
 
 // Arrived performs the server step of an asynchronous strategy. It computes the next model from a
-// buffer of discounted updates and returns it in a new slice. It does not modify the global
-// argument, but updates the state argument in place. The initial state comes from FirstState. It
-// returns ErrServerDiverged if a result is not finite.
+// buffer of updates that are weighted by their staleness, and returns the model in a new slice. The
+// current global model is not modified. The server's state, which initially comes from FirstState,
+// is updated in place. Arrived returns ErrServerDiverged if a result is not finite.
 func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]float32, error) {
 	strategy, ok := a.Strategy.(Asynchronous)
 	s, selected := b.Sum, a.trainable(len(global))

@@ -45,7 +45,9 @@ func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 	forEachTile(vectors, func(at, lanes int, tile []int32) {
 		network.Sort(tile)
 		row := func(i int) *[kernel.Lanes]int32 { return (*[kernel.Lanes]int32)(tile[i*kernel.Lanes:]) }
-		var sum, twice [kernel.Lanes]int64 // twice holds 2·median, which is an integer
+		// For each coordinate, sum is the total of the values in the sliding window, and twice is
+		// two times the median. Doubling the median keeps it an integer.
+		var sum, twice [kernel.Lanes]int64
 		kernel.AddRows(&twice, row((n - 1) / 2)[:])
 		kernel.AddRows(&twice, row(n / 2)[:])
 		kernel.AddRows(&sum, tile[:count*kernel.Lanes])
@@ -53,7 +55,9 @@ func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 			outgoing, incoming := row(i), row(i+count)
 			for l := range sum {
 				x, y := int64(outgoing[l]), int64(incoming[l])
-				closer := (x + y - twice[l]) >> 63 // all ones if y - median < median - x
+				// closer is a bit mask. It is all ones if the incoming value y is closer to the
+				// median than the outgoing value x, and zero otherwise.
+				closer := (x + y - twice[l]) >> 63
 				sum[l] += (y - x) & closer
 			}
 		}

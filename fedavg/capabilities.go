@@ -13,7 +13,8 @@ import (
 // keep this information, and compatibility errors need it.
 type explicitSettings struct {
 	strategy, rule string // names as given in the settings
-	// whether each was set; compression.codec alone does not count
+	// Each field is true if the user gave the setting of that name. The compression field ignores
+	// compression.codec and compression.histograms.
 	epochs, batch, local, compression bool
 	settings                          bool
 }
@@ -33,7 +34,8 @@ func (a *Algorithm) checkParts() error {
 		capability.Setting("local.schedule", l.Schedule != model.Schedule{}, capability.Native|capability.OwnSteps),
 		capability.Setting("local.optimiser", l.Optimiser != model.Optimiser{}, capability.Native|capability.OwnSteps),
 		capability.Setting("compression", a.explicit.compression, capability.OwnSteps),
-		// Asynchronous updates in one buffer could use different step sizes and could not be
+		// The adaptive codec requires synchronous rounds. With an asynchronous strategy, the
+		// updates in one buffer could have different quantisation step sizes, and could then not be
 		// summed.
 		capability.Setting("compression.codec", a.Adaptive, capability.Rounds),
 		capability.Setting("local.logit_adjustment", l.LogitAdjustment, capability.Native|capability.ExactMetrics),
@@ -51,7 +53,9 @@ func (a *Algorithm) strategyPart() capability.Part {
 		Needs:   capability.Gradients, Offers: capability.Rounds | capability.NoMemory}
 	needs := a.Strategy.Needs()
 	if _, ok := a.Strategy.(FedAvg); ok {
-		p.Needs = 0 // FedAvg also suits models that sum counts, such as trees
+		// Unlike other strategies, FedAvg does not require gradient training. It also works for
+		// models such as trees, whose nodes send counts that are summed.
+		p.Needs = 0
 	}
 	if _, ok := a.Strategy.(Personal); ok {
 		p.Needs, p.Instead = p.Needs|capability.Native,
@@ -63,7 +67,8 @@ func (a *Algorithm) strategyPart() capability.Part {
 	if needs.Each {
 		p.Needs |= capability.Deltas | capability.SingleUpdates
 	}
-	if needs.Public { // the strategy trains on the server
+	// A strategy that needs public inputs trains on the server, so it cannot use an external model.
+	if needs.Public {
 		p.Needs |= capability.Native
 	}
 	switch a.Strategy.(type) {
@@ -98,8 +103,9 @@ func (a *Algorithm) rulePart() capability.Part {
 		Or("use rule mean")
 	p.Name = "robust rule " + cmp.Or(a.explicit.rule, "of this job")
 	if a.Trusts() {
-		// The server computes the trusted update itself. That update is never stale and has no
-		// per-node state.
+		// With this rule, the server trains the model itself to obtain a trusted update. That
+		// update is never stale and uses no per-node state. The rule therefore requires a built-in
+		// model, synchronous rounds, and a strategy that keeps no state on nodes.
 		p.Needs |= capability.Native | capability.Rounds | capability.NoMemory
 	}
 	return p

@@ -38,7 +38,9 @@ func (r CentredClipping) Combine(c *Combination) error {
 			shares[i] = s / n
 			total += shares[i]
 		}
-		for i, v := range c.Out { // v + Σ share·(x − v)
+		// The new centre is v + Σ share·(x − v), summed over the nodes' vectors x. This loop
+		// computes the terms in v, and addWeighted then adds the terms in x.
+		for i, v := range c.Out {
 			c.Out[i] = float64(v * (1 - total))
 		}
 		addWeighted(c.Vectors, shares, c.Out)

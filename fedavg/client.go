@@ -17,16 +17,20 @@ import (
 // node's examples. It reuses its buffers and is not safe for concurrent use. A simulation runs one
 // Client per core and uses each for many nodes in turn.
 type Client struct {
-	a            *Algorithm
-	round        *Algorithm // copy of the algorithm with the last update's step sizes
-	trainable    trainableRanges
-	engine       trainEngine
-	learner      learner // the learner that produced the last update
-	local        Local
-	quantised    [][]int32     // the update's vectors
-	changed      []model.Range // the last update's vectors are zero outside these ranges
-	scalars      []int64
-	runningStats []float64 // the trained values of running statistics
+	a *Algorithm
+	// round is the algorithm with the quantisation step sizes of the most recent update.
+	round     *Algorithm
+	trainable trainableRanges
+	engine    trainEngine
+	// learner implements the kind of training round that produced the most recent update.
+	learner   learner
+	local     Local
+	quantised [][]int32     // the update's vectors
+	changed   []model.Range // the last update's vectors are zero outside these ranges
+	scalars   []int64
+	// runningStats holds the model's running statistics, such as those of BatchNorm, after local
+	// training.
+	runningStats []float64
 	saturated    int
 }
 
@@ -79,8 +83,9 @@ type Work struct {
 	Trainer Trainer // trains an external model; replaces X and Y
 	// Spend allows Update to overwrite Global, which saves one model-sized buffer.
 	//
-	// With an external model, this restricts strategies that have no extra vectors, scalars or
-	// memory: they must not read Global or Params after calling Train.
+	// This has a side effect if the model is external and the strategy uses no extra vectors,
+	// scalars or per-node memory. Training then overwrites Local.Global and Local.Params, so the
+	// strategy must not read them after it calls Train.
 	Spend bool
 }
 
@@ -142,7 +147,8 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 		}
 	}
 	if epochs > 0 {
-		// A personal model should learn the node's own class frequencies.
+		// Turn off logit adjustment, which would treat all classes as equally frequent. A personal
+		// model should learn the node's own class frequencies.
 		l.Config.Epochs, l.Config.LogitAdjustment = epochs, false
 		if _, err := l.Train(); err != nil {
 			return nil, err
@@ -243,8 +249,9 @@ func (c *Client) encode(seed uint64) (*Update, error) {
 	return u, nil
 }
 
-// quantise converts v, the i-th vector of the update, to grid integers, writes them to q and clips
-// them. Only the ranges in c.changed are converted; the rest of q is zero.
+// quantise converts v, the i-th vector of the update, to integers on the quantisation grid and
+// writes them to q. If updates are clipped, it also enforces the clip norm on q. Only the parameter
+// ranges in c.changed are converted; the rest of q is zero.
 func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 	a, grid, random := c.round, c.round.GridOf(i), rand.NewPCG(seed, 0x726f756e64+uint64(i))
 	for _, r := range c.changed {
@@ -257,7 +264,8 @@ func (c *Client) quantise(v []float32, q []int32, seed uint64, i int) error {
 			saturated, err = grid.Quantise(part, q[r.From:r.To])
 		}
 		if err != nil {
-			// The lengths match, so the cause must be a value that is not finite.
+			// Quantisation fails only for mismatched lengths or non-finite values. The lengths
+			// match here, so training must have diverged.
 			return fmt.Errorf("range starting at parameter %d: %w: %w", r.From, err, model.ErrDiverged)
 		}
 		c.saturated += saturated

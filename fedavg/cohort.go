@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Cohort samples goal names without replacement, by selecting those with the smallest seeded
-// hashes. The sample depends only on the seed and the set of names, not on their order. If goal is
-// 0 or exceeds the number of names, all names are selected. The result is a new slice, sorted by
-// name.
+// Cohort selects the nodes to invite to a round. It samples the requested number of names (goal)
+// without replacement, by taking the names with the smallest seeded hashes. The sample depends only
+// on the seed and the set of names, not on their order. If the requested number is 0 or exceeds the
+// number of names, all names are selected. The result is a new slice, sorted by name.
 func Cohort(seed uint64, names []string, goal int) []string {
 	drawn := slices.Clone(names)
 	slices.Sort(drawn)

@@ -78,7 +78,9 @@ func (c Compression) setsFixedGrid() bool {
 	return c != Compression{Codec: c.Codec, Histograms: c.Histograms}
 }
 
-// usesCoarseHistograms reports whether the model is trained on coarse histograms.
+// usesCoarseHistograms reports whether nodes send smaller, less detailed histograms to train a tree
+// model. It returns an error if compression.histograms is invalid, or is set for another kind of
+// model.
 func (c Compression) usesCoarseHistograms(n *model.Network) (bool, error) {
 	_, trees := family.Of(n.Family()).(family.Coarsening)
 	switch {

@@ -7,8 +7,9 @@ import "choir.example/model/kernel"
 // coordinate. f also receives the index of the first coordinate (at) and the number of columns in
 // use (lanes), which may be smaller in the last tile. f may modify the tile.
 func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
-	// Fill several tiles at a time, because long sequential reads from one vector are faster than
-	// short reads from each vector.
+	// together is the number of tiles (blocks of coordinates from all vectors) that are filled at a
+	// time. Filling several at once allows long sequential reads from each vector, which are faster
+	// than short ones.
 	const together = 8
 	size, length := len(vectors)*kernel.Lanes, len(vectors[0])
 	all := make([]int32, together*size)

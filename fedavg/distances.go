@@ -58,8 +58,8 @@ func dot(a, b []int32) float64 {
 // norm returns the Euclidean norm of an integer vector.
 func norm(v []int32) float64 { return math.Sqrt(dot(v, v)) }
 
-// distance returns the Euclidean distance between v and q. It adds four partial sums in a fixed
-// order.
+// distance returns the Euclidean distance between v and q. The squared differences are added in a
+// fixed order, so that the result is the same on every processor.
 func distance(v []float64, q []int32) float64 {
 	var s [4]float64
 	for i, x := range q {
@@ -85,7 +85,8 @@ func mean(vectors [][]int32, out []float64) {
 	}
 }
 
-// meanBlock is the number of sums that fit in the L1 cache.
+// meanBlock is the number of coordinates that are averaged at a time. It is small enough for their
+// running sums to fit in the L1 cache.
 const meanBlock = 2048
 
 // addWeighted adds weights[i]·vectors[i] to out for each i in order.

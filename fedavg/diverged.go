@@ -20,9 +20,9 @@ func (divergedError) Error() string {
 
 func (divergedError) Is(target error) bool { return target == model.ErrDiverged }
 
-// serverError converts a divergence error to ErrServerDiverged. It is for errors from
-// Strategy.Server, which may train a model too. The user must then lower the server's learning
-// rate, not that of the nodes.
+// serverError converts a divergence error from Strategy.Server to ErrServerDiverged, and returns
+// other errors unchanged. Some strategies train a model on the server. The distinct error shows the
+// user that the server's learning rate must be lowered, rather than the nodes' learning rate.
 func serverError(err error) error {
 	var training *model.DivergedError
 	switch {

@@ -65,9 +65,9 @@ func (a *Algorithm) ModelBytes() int64 {
 	return 4 * (int64(a.Network.Size()) + int64(a.Size())*int64(a.Strategy.Needs().Shared))
 }
 
-// UpdateBytes estimates Update.Bytes without an actual update. It assumes that each coordinate uses
-// all bits of the grid, or a typical number of bits with the adaptive codec, and that each scalar
-// uses eight bytes.
+// UpdateBytes estimates the encoded size of an update (see Update.Bytes) without computing one. It
+// assumes that each coordinate uses all bits of the quantisation grid. With the adaptive codec, it
+// assumes a typical number of bits instead. Each scalar counts as eight bytes.
 func (a *Algorithm) UpdateBytes() int64 {
 	if f, ok := family.ForTraining(a.Network.Family(), a.Coarse).(family.Growing); ok {
 		_, n := f.TypicalBytes()

@@ -19,10 +19,11 @@ type trainEngine interface {
 	loss(ctx context.Context) (float64, error)
 	// touchedRanges returns the parameter ranges that train may have changed.
 	touchedRanges() []model.Range
-	// subtract turns the trained parameters into the delta, and sets Client.changed.
+	// subtract subtracts the global model from the trained parameters, which gives the delta. It
+	// records in Client.changed which parameter ranges may be non-zero.
 	subtract()
-	// unaliased returns the given slice, or a copy of it if the slice shares memory with the
-	// quantised vector.
+	// unaliased returns a version of the slice that is safe to read while the quantised update is
+	// being written. It copies the slice if the two share memory.
 	unaliased(part []float32) []float32
 }
 
@@ -46,9 +47,10 @@ func newNativeEngine(c *Client, trainer *model.Trainer) trainEngine {
 	return n
 }
 
-// begin chooses the buffer for the quantised delta. If w.Spend is set, the delta reuses the memory
-// of the global model, which is not read after subtract. That is not possible with shared noise,
-// which writes the quantised delta during training.
+// begin chooses the buffer for the quantised delta. If the caller allows the global model to be
+// overwritten (w.Spend), the model's memory is reused, because the model is not read again once the
+// delta is computed. DP-SGD with shared noise always needs a separate buffer, because it writes the
+// quantised delta while training is still running.
 func (c *nativeEngine) begin(w *Work) error {
 	spent := c.inPlace
 	if c.inPlace = w.Spend && !mechanism.SharesNoise(c.a.Privacy); c.inPlace {
@@ -69,8 +71,8 @@ func (c *nativeEngine) train(ctx context.Context, cfg model.TrainConfig) (model.
 // global returns the global model's parameters for the network that is being trained.
 func (c *nativeEngine) global() []float32 { return c.local.work.Global[:c.local.Network.Size()] }
 
-// trainParams trains the given parameters, which must have the same layout as the slice that
-// c.global returns.
+// trainParams runs local training on the node's examples and updates params in place. The slice
+// must have the same layout as the parameters of the network that is being trained.
 func (c *nativeEngine) trainParams(
 	ctx context.Context, params []float32, cfg model.TrainConfig, private *model.Private,
 ) (model.Training, error) {
@@ -101,7 +103,8 @@ func (c *nativeEngine) subtract() {
 	}
 }
 
-// findChanged zeroes the update's vectors and records the changed ranges in c.changed.
+// findChanged clears the values that the previous update left in the quantised vectors. It then
+// records in c.changed the parameter ranges in which the new update may be non-zero.
 func (c *nativeEngine) findChanged() {
 	for _, q := range c.quantised {
 		for _, r := range c.changed {
@@ -116,8 +119,9 @@ func (c *nativeEngine) findChanged() {
 	}
 }
 
-// changedElsewhere reports whether the strategy changed values outside the ranges that training
-// touched. This check is cheaper than quantising the zeros in those places.
+// changedElsewhere reports whether the strategy changed a parameter, or an element of its extra
+// vectors, outside the ranges that training may have modified. If it did not, quantisation can skip
+// everything outside those ranges, which saves more time than this check takes.
 func (c *nativeEngine) changedElsewhere() bool {
 	l, at := &c.local, 0
 	same := func(to int) bool {

@@ -31,8 +31,8 @@ func readCoded(r *canon.Reader, maxN int) []int64 {
 	return v
 }
 
-// readBlocks fills dst with the next integers of an entropy-coded list. dst must cover either whole
-// blocks or the rest of the list.
+// readBlocks fills dst with the next integers of an entropy-coded list. The list is coded in
+// fixed-size blocks, so dst must either hold a whole number of blocks or reach the end of the list.
 func readBlocks[T int32 | int64](r *canon.Reader, dst []T) {
 	b := r.Peek(entropy.MaxEncodedLen[T](len(dst)))
 	if rest, err := entropy.Decode(dst, b); err != nil {

@@ -14,8 +14,8 @@ import (
 // already has the global model (Work.Global) and the node's examples. A Client never calls it
 // concurrently.
 type Trainer interface {
-	// Train trains the model and then passes all trained parameters to the take callback, in
-	// consecutive chunks. The parameters must be finite. The callback does not retain the slices.
+	// Train trains the model and then passes all trained parameters to the callback, in consecutive
+	// chunks. The parameters must be finite. The callback does not retain the slices.
 	Train(ctx context.Context, l LocalConfig,
 		take func(at int, params []float32)) (steps, examples int, err error)
 	// Loss returns the model's mean loss on the training examples. It is called before Train.
@@ -33,8 +33,9 @@ type LocalConfig struct {
 	Shift  []float32 // constant added to each gradient; may be nil
 }
 
-// gradientCorrection describes a strategy's TrainConfig.Adjust callback for external trainers,
-// which cannot call Go functions.
+// gradientCorrection describes how a strategy modifies each gradient, in a form that can be passed
+// to an external trainer. Built-in training uses the TrainConfig.Adjust callback for this, but an
+// external program cannot call a Go function.
 type gradientCorrection struct {
 	mu      float64
 	shifted bool // whether the correction has a constant term (LocalConfig.Shift)
@@ -48,8 +49,10 @@ func (l *Local) addProximalTerm(mu float64) {
 // externalEngine is the trainEngine for external models. It delegates training to Work.Trainer.
 type externalEngine struct {
 	*Client
-	inPlace bool      // whether train stores the delta directly in local.Params; see begin
-	copied  []float32 // scratch buffer for unaliased
+	inPlace bool // whether train stores the delta directly in local.Params; see begin
+	// copied is a reusable buffer for values that quantisation would otherwise overwrite while
+	// reading them.
+	copied []float32
 }
 
 func (c *externalEngine) touchedRanges() []model.Range { return c.changed }

@@ -19,11 +19,12 @@ type FedAsync struct {
 // node started training (Xie et al. 2019, §5.2).
 type Staleness string
 
-// The staleness functions s from the FedAsync paper, with the parameters used in its experiments.
+// These are the functions that the FedAsync paper uses to weight an update by its staleness, with
+// the parameters from the paper's experiments.
 const (
-	Polynomial Staleness = "polynomial" // (1+stale)^-½
-	Hinge      Staleness = "hinge"      // 1 up to 4 steps, then 1/(10·(stale−4)+1)
-	Constant   Staleness = "constant"   // always 1
+	Polynomial Staleness = "polynomial" // weight is 1/√(1+stale)
+	Hinge      Staleness = "hinge"      // weight is 1 if stale ≤ 4, else 1/(10·(stale−4)+1)
+	Constant   Staleness = "constant"   // weight is always 1
 )
 
 // Needs implements Strategy.

@@ -9,7 +9,8 @@ import "choir.example/model/kernel"
 // all nodes' g, and subtracts h/α from the model. All means are unweighted.
 type FedDyn struct {
 	// Alpha is the regularisation weight α, which must be positive. A smaller α lets nodes move
-	// further from the global model and increases the correction h/α.
+	// further from the global model, and increases the correction that the server applies to the
+	// model.
 	Alpha float64
 }
 
@@ -47,5 +48,6 @@ func (f FedDyn) Server(r *Round) error {
 	return nil
 }
 
-// Check rejects clipping, because h would then no longer be the mean of all nodes' g.
+// Check returns an error if updates are clipped. FedDyn requires the server's state (h) to equal
+// the mean of all nodes' states (g), and clipping would break that equality.
 func (FedDyn) Check(a *Algorithm) error { return a.checkUnclipped("feddyn") }

@@ -16,10 +16,13 @@ type FedNova struct {
 	Mu float64 // μ, the weight of FedProx's proximal term; 0 disables it
 }
 
-// novaSteps is the reference number of steps per epoch to which deltas and ‖a‖₁ are normalised.
-// Every node must use the same number, but the server's result does not depend on it. A delta
-// normalised to a single step would be too small for the quantisation grid. A delta normalised to
-// many steps would exceed the grid's range on a node that takes only one step.
+// novaSteps is the reference number of training steps per epoch. Each node rescales its delta as if
+// it had taken this many steps, and reports its effective step count ‖a‖₁ relative to this number.
+// Every node must use the same number, but the server's result does not depend on it.
+//
+// The value is a compromise. A delta rescaled to a single step would be too small for the
+// quantisation grid. A delta rescaled to many steps would exceed the grid's range on a node that
+// takes only one step.
 const novaSteps = 4
 
 // Needs implements Strategy.
@@ -35,7 +38,9 @@ func (f FedNova) Local(l *Local) error {
 		return err
 	}
 	all := l.Config
-	all.Epochs = l.Epochs // use the job's epoch count, even if this node trains for fewer
+	// All nodes must normalise their deltas to the same reference. Use the job's number of epochs
+	// for it, even if this node trained for fewer.
+	all.Epochs = l.Epochs
 	unit, err := all.Travel(novaSteps*l.Epochs, f.Mu)
 	if err != nil {
 		return err

@@ -20,13 +20,16 @@ func (f FedOpt) Needs() Needs { return Needs{Uniform: f.Uniform, State: 2} }
 // Local implements Strategy.
 func (FedOpt) Local(l *Local) error { return FedAvg{}.Local(l) }
 
-// step applies the server step. The second callback computes the new second moment v from the old v
-// and the squared delta.
+// step applies the adaptive optimiser to the round's mean delta and writes the next model. The
+// callback computes a coordinate's new second moment from its old second moment and its squared
+// delta.
 func (f FedOpt) step(r *Round, second func(v, square float64) float64) {
 	m, v := r.State[0], r.State[1]
 	for i, d := range r.Delta() {
 		was := float64(v[i])
-		if was == 0 { // only in the first round; afterwards v stays positive
+		// The stored second moment is zero only in the first round. Start it at τ², as the paper
+		// does.
+		if was == 0 {
 			was = f.Tau * f.Tau
 		}
 		mean := float64(f.Beta1*float64(m[i])) + float64((1-f.Beta1)*d)

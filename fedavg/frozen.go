@@ -17,9 +17,13 @@ type trainableRanges []model.Range
 func (a *Algorithm) trainable(parameters int) (s trainableRanges) {
 	n := a.trainedNetwork()
 	switch {
-	case n == nil: // most strategies need no network on the server
+	// Network may be nil on the server, where most strategies do not need it. All parameters then
+	// count as trainable.
+	case n == nil:
 		return trainableRanges{{To: parameters}}
-	case n.Frozen() == 0 || parameters < n.Size(): // callers reject a wrong length
+	// Either no layer is frozen, or there are too few parameters for the network. Callers detect
+	// and reject the second case.
+	case n.Frozen() == 0 || parameters < n.Size():
 		return trainableRanges{{To: min(n.Size(), parameters)}}
 	}
 	for _, t := range n.Tensors() {
@@ -62,9 +66,8 @@ func (s trainableRanges) scatter(params, vector []float32) {
 	}
 }
 
-// merged returns a copy of all parameters (params) in which the trainable ones are taken from the
-// given trainable vector. If all parameters are trainable, it returns that vector without copying
-// it.
+// merged returns a copy of params in which the trainable parameters are replaced by the values in
+// vector. If all parameters are trainable, it returns vector itself, without copying.
 func (s trainableRanges) merged(params, vector []float32) []float32 {
 	if len(vector) == len(params) {
 		return vector
@@ -82,8 +85,8 @@ func (s trainableRanges) index(parameter int) (at int) {
 	return at
 }
 
-// withFrozen expands a trainable vector, laid out like r.Global, to all parameters of r.Network by
-// inserting those of the frozen layers.
+// withFrozen takes a vector that holds only the trainable parameters, and returns all parameters of
+// r.Network. The values of the frozen layers come from the global model.
 func (r *Round) withFrozen(vector []float32) []float32 {
 	if r.Network.Frozen() == 0 {
 		return vector
@@ -96,7 +99,8 @@ func (r *Round) withFrozen(vector []float32) []float32 {
 type frozenEngine struct {
 	*nativeEngine
 	params []float32 // parameters of the whole network
-	sum    []float32 // trainable part of the gradient sum of a DP-SGD step
+	// sum holds the summed gradients of one DP-SGD step, for the trainable parameters only.
+	sum    []float32
 	ranges []model.Range
 }
 

@@ -22,11 +22,12 @@ type intReader[T codec.Int] struct {
 	r             *canon.Reader
 	length, width int
 	read          int
-	// lastBits bounds the magnitudes of the integers in the last block, and allBits those in all
-	// blocks so far. Both are the bitwise ORs that intcodec.Unpack returns.
+	// lastBits is an upper bound on the magnitudes of the integers in the most recently read block.
+	// allBits is the same bound for all blocks read so far. Both are bitwise ORs of the integers,
+	// as computed by intcodec.Unpack.
 	lastBits, allBits uint64
-	// decode, if set, replaces the default decoding. It reads one block from r, and returns the new
-	// value of lastBits.
+	// decode, if set, replaces the default decoding. It reads one block of integers from r, and
+	// returns a bound on their magnitudes, which is stored in lastBits.
 	decode func(block []T) uint64
 }
 
@@ -74,9 +75,9 @@ func (v *intReader[T]) next(block []T) []T {
 	return block
 }
 
-// skipBlocks skips whole blocks without decoding them, as long as all their values are certainly
-// within ±bound. It determines this from the integers' width or from their bitwise OR. It never
-// skips the last block.
+// skipBlocks advances the reader past blocks of integers without decoding them. It stops at the
+// first block that might contain a value outside ±bound, judging by the encoded width of the
+// integers or by their bitwise OR. It never skips the list's final block.
 func (v *intReader[T]) skipBlocks(bound int64) {
 	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
 		switch {
@@ -104,14 +105,15 @@ func (v *intReader[T]) blocks(block []T) iter.Seq2[int, []T] {
 	}
 }
 
-// within reports whether lastBits proves that all values of the last block are within ±bound.
+// within reports whether all values in the most recently read block are known to be within ±bound.
+// The test is conservative, so false does not mean that a value is out of range.
 func (v *intReader[T]) within(bound int64) bool { return bound > 0 && v.lastBits < uint64(bound) }
 
 // buffered loads the whole list into memory and returns a second, independent reader for it. It
 // must be called before any integer is read.
 func (v *intReader[T]) buffered() *intReader[T] {
 	body := make([]byte, v.length*v.width)
-	_, _ = io.ReadFull(v.r, body) // the Reader records any error
+	_, _ = io.ReadFull(v.r, body) // The error can be ignored here, because v.r records it.
 	second := *v
 	v.r, second.r = canon.NewReader(body), canon.NewReader(body)
 	return &second

@@ -9,10 +9,12 @@ import (
 	"choir.example/model"
 )
 
-// learner implements one kind of training round. A round uses either gradient descent, a noisy sum
-// of gradients, or a tally (a vector of counts defined by the model family).
+// learner implements one kind of training round, both on the node and on the server. There are
+// three kinds: nodes train by gradient descent, send a noisy sum of gradients, or send a tally. A
+// tally is a vector of counts, such as the histograms for a tree model.
 type learner interface {
-	// shape describes the round's updates, without evaluations and without their encoding.
+	// shape returns the vector lengths and limits that the round's updates must follow. It does not
+	// cover their evaluation results or their encoding.
 	shape() Shape
 	// clientUpdate computes a node's update. Client.begin must be called first.
 	clientUpdate(c *Client, w *Work) (*Update, error)
@@ -33,7 +35,9 @@ func (a *Algorithm) learner(round uint64) learner {
 }
 
 func (a *Algorithm) tally(round uint64) family.Tally {
-	if a.Network == nil { // most strategies need no network on the server
+	// Network may be nil on the server, where most strategies do not need it. The round then counts
+	// as ordinary gradient training.
+	if a.Network == nil {
 		return nil
 	}
 	return family.ForTraining(a.Network.Family(), a.Coarse).Tally(family.RoundInRun(round, a.Began),

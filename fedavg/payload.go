@@ -19,22 +19,27 @@ type Payload struct {
 	Update
 }
 
-// An encoded payload or sum starts with its format version. The version depends only on the
-// content, so a sum of the same updates always has the same encoding. versionPlain is the encoding
-// of protocol version 1. The later versions append fields, starting with Cut, the count of
-// coordinates that were clamped to the grid's range.
+// An encoded payload or sum starts with one of these format versions. The encoder chooses the
+// version from the content alone, so a sum of the same updates always has the same encoding.
+// versionPlain is the encoding of protocol version 1. The later versions append more fields to it.
 const (
 	versionPlain = 3
-	versionCut   = 4 // ends with Cut
-	versionSums  = 5 // ends with Cut, which may be zero, and then each evaluation's Sums
-	// like versionSums, followed by the external trainer's metrics for each evaluation
+	// versionCut appends the Cut field, which counts the coordinates that were clamped to the
+	// quantisation grid's range.
+	versionCut = 4
+	// versionSums appends the Cut field, even if it is zero, and then the task-specific metric sums
+	// of each evaluation.
+	versionSums = 5
+	// versionReported appends the same fields as versionSums, and then the external trainer's own
+	// metrics for each evaluation.
 	versionReported = 10
 
-	// In a payload, these format markers may precede one of the versions above; see wireFormat. The
-	// value 7 is used by secure aggregation.
+	// The following values are not versions. They are markers that may precede the version in a
+	// payload, and select how its integers are encoded (see wireFormat). The value 7 is reserved
+	// for masked payloads.
 	versionSparse = 6
 	versionCoded  = 8
-	versionPacked = 9 // followed by the number of bits
+	versionPacked = 9 // The marker for bit packing is followed by the number of bits per coordinate.
 )
 
 func versionFor(c Cut, es []model.Evaluation) uint64 {
@@ -142,9 +147,9 @@ func decodePayload(b []byte, maxN decodeLimits) (*Payload, error) {
 	})
 }
 
-// readPayload reads a whole payload. It leaves the vectors to the given callback, which reads them
-// into p. When the callback runs, all fields that precede the vectors in the encoding are already
-// set.
+// readPayload decodes a whole payload, but delegates the update's vectors to the given callback.
+// The callback must read the vectors into p. When it runs, p already holds the fields that precede
+// the vectors in the encoding.
 func readPayload(
 	r *canon.Reader, maxN decodeLimits, vectors func(r *canon.Reader, f wireFormat, p *Payload),
 ) (*Payload, error) {
@@ -169,7 +174,8 @@ func readPayload(
 	return p, nil
 }
 
-// Number of bytes to reserve before and after the encoded vectors. More is rarely needed.
+// These are the numbers of buffer bytes to reserve for the fields before and after the vectors when
+// a payload or sum is encoded. Those fields rarely need more.
 const (
 	prefixBytes = 512
 	suffixBytes = 16 << 10

@@ -35,15 +35,17 @@ type RobustSettings struct {
 	Root int `json:"root,omitempty" yaml:"root" usual:"100, or all public rows of a job"`
 }
 
-// ruleKind describes one robust rule. Its fields string lists the settings that the rule accepts;
-// any other setting is an error. A setting whose name is followed by "!" is required.
+// ruleKind holds the accepted settings and the constructor of one robust aggregation rule. The
+// settings are listed in one string, separated by spaces, and a trailing "!" marks a required
+// setting. Using a setting that is not listed is an error.
 type ruleKind struct {
 	fields string
 	build  func(s RobustSettings, step float64) Rule
 }
 
-// rules maps the name of each robust rule, except mean, to its description. The step argument of
-// build is the step size of the quantisation grid.
+// rules maps the name of each robust aggregation rule to its accepted settings and its constructor.
+// Each constructor receives the spacing of the quantisation grid, so that it can convert lengths to
+// grid units. The plain mean is not listed.
 var rules = map[string]ruleKind{
 	"median": {"f bucket",
 		func(s RobustSettings, _ float64) Rule { return CoordinateMedian{s.F} }},

@@ -13,16 +13,17 @@ import (
 // the mean. A node must add the quantised vector rather than the exact one. Otherwise the server's
 // state would drift away from the nodes' states.
 type stateMirror interface {
-	// mirroredVector returns the index of the update vector that a node adds to Memory[0], and the
-	// factor by which it is multiplied.
+	// mirroredVector returns the index of the update vector that a node adds to its own state
+	// (Local.Memory[0]). The node multiplies that vector by the returned factor before adding it.
 	mirroredVector() (vector int, factor float64)
 }
 
 func (Scaffold) mirroredVector() (int, float64) { return 1, 1 }
 func (f FedDyn) mirroredVector() (int, float64) { return 0, -f.Alpha }
 
-// prepareVector clips the i-th vector to the clip norm, leaving a margin for rounding error. It
-// then casts the node's vote for that vector's next step size.
+// prepareVector prepares the update's i-th vector for the adaptive codec. If updates are clipped,
+// it scales the vector down to the clip norm, less a margin for rounding error. It then records in
+// the update which quantisation step size this node prefers for the vector in the next round.
 func (c *Client) prepareVector(v []float32, i int) {
 	a, norm := c.round, normWithin(v, c.changed)
 	if a.Clip > 0 {
@@ -48,9 +49,12 @@ func normWithin(v []float32, parts []model.Range) float64 {
 	return math.Sqrt(squared)
 }
 
-// mirrorRounding adds rounding errors to the node's state, so that the state matches the quantised
-// values that the server receives. It handles one range of the i-th vector, starting at the given
-// parameter index (at). It does nothing unless the strategy is a stateMirror for that vector.
+// mirrorRounding corrects the node's strategy state for quantisation error, so that the state
+// matches the values that the server receives. It does nothing unless the strategy adds the
+// update's i-th vector to the node's state (see stateMirror).
+//
+// Each call handles one range of that vector. It receives the index of the range's first parameter,
+// the exact values and the quantised values.
 func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
 	m, ok := c.a.Strategy.(stateMirror)
 	if !ok {

@@ -35,9 +35,10 @@ type Combination struct {
 	Trusted []int32   // the server's trusted update; nil unless RuleNeeds.Trusted is set
 	Seed    uint64    // random seed of this round, for randomised rules
 	Out     []float64 // the result, in grid units; initially zero
-	// Finer is the step size of Algorithm.Grid divided by the step size of this round's grid; 0
-	// means 1. The two differ with the adaptive codec, which changes the grid in each round,
-	// whereas a rule's settings are always in units of Algorithm.Grid.
+	// Finer converts a length from units of Algorithm.Grid to units of this round's quantisation
+	// grid. It is the ratio of the two grids' step sizes, and 0 is treated as 1. The conversion is
+	// needed because the adaptive codec changes the grid in each round, whereas a rule's settings
+	// are always in units of Algorithm.Grid.
 	Finer float64
 }
 

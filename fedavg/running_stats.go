@@ -15,9 +15,11 @@ import (
 // zero, and nodes send their values as scalars, after the strategy's scalars. Scalars have high
 // precision and a wide range, and their mean or median always lies between the nodes' values.
 
-// FitTo sets s.Running if the settings would otherwise distort the model's running statistics, such
-// as those of BatchNorm. In all other cases it leaves s unchanged, so that nodes of older versions
-// can still use the settings.
+// FitTo adapts the settings to an external model that has running statistics, such as those of
+// BatchNorm. If the strategy or the compression would distort these statistics, FitTo sets
+// s.Running so that they are averaged separately. It returns an error if the distortion cannot be
+// avoided. In all other cases it leaves s unchanged, so that nodes of older versions can still use
+// the settings.
 func (s *Settings) FitTo(e *model.External) error {
 	running, name, grid := e.Running(), s.Strategy.Name, s.Compression.WithDefaults()
 	defaults := Compression{}.WithDefaults()
@@ -28,8 +30,9 @@ func (s *Settings) FitTo(e *model.External) error {
 	case len(running) == 0 || averages && grid.Range == defaults.Range && grid.Bits == defaults.Bits:
 	case s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff":
 		s.Running = running
-	// The statistics can stay in the delta if the strategy only averages and the grid's range is at
-	// least 1, the initial value of a variance.
+	// The running statistics cannot be sent separately here, but it is safe to send them as part of
+	// the delta. The strategy only averages them, and the quantisation grid's range covers 1, the
+	// initial value of a variance.
 	case averages && grid.Range >= 1 && grid.Codec == "":
 	case s.Privacy.Clip != 0:
 		return setting.Errorf("privacy.clip", " cannot be combined with this strategy or compression: "+
@@ -42,8 +45,9 @@ func (s *Settings) FitTo(e *model.External) error {
 	return nil
 }
 
-// checkRunningStats rejects running statistics whose ranges are outside the model. It also rejects
-// them if there is a clip norm, which they would bypass.
+// checkRunningStats validates the parameter ranges that hold running statistics, such as those of
+// BatchNorm. The ranges must be in ascending order and within the model. They are not allowed if
+// updates are clipped, because running statistics are sent separately and would not be clipped.
 func (a *Algorithm) checkRunningStats() error {
 	if len(a.runningStats) > 0 && a.Clip > 0 {
 		return errors.New("running statistics cannot be sent separately when privacy.clip is set, " +
@@ -69,8 +73,9 @@ func (a *Algorithm) scalarCount() int {
 	return n
 }
 
-// extractRunningStats saves the running statistics that are in one chunk of trained parameters, and
-// sets their delta to zero. The at argument is the index of the chunk's first parameter.
+// extractRunningStats copies the running statistics, such as those of BatchNorm, out of one chunk
+// of trained parameters, so that they can be sent separately. It also sets their delta to zero. The
+// chunk starts at the given parameter index.
 func (c *externalEngine) extractRunningStats(at int, trained []float32) {
 	l, kept := &c.local, c.runningStats
 	for _, r := range c.a.runningStats {

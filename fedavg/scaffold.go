@@ -28,7 +28,9 @@ func (s Scaffold) Needs() Needs {
 // Local implements Strategy.
 func (s Scaffold) Local(l *Local) error {
 	ci, c, change := l.Memory[0], l.Shared[0], l.Vectors[0]
-	l.Config.Adjust = func(at int, _, grad []float32) { // y ← y − η(g(y) − c_i + c)
+	// Correct each gradient by subtracting the node's control variate c_i and adding the server's
+	// control variate c.
+	l.Config.Adjust = func(at int, _, grad []float32) {
 		kernel.Axpy(grad, -1, ci[at:][:len(grad)])
 		kernel.Axpy(grad, 1, c[at:][:len(grad)])
 	}
@@ -37,11 +39,15 @@ func (s Scaffold) Local(l *Local) error {
 	if err != nil {
 		return err
 	}
-	travel, err := l.Config.Travel(done.Steps, 0) // K·η
+	// travel is the total length of the node's steps. The SCAFFOLD paper writes it as K·η, the
+	// number of steps times the learning rate.
+	travel, err := l.Config.Travel(done.Steps, 0)
 	if err != nil || travel == 0 {
 		return err
 	}
-	for _, r := range l.Touched() { // c_i⁺ − c_i = (x − y)/(K·η) − c
+	// Compute the change in the node's control variate, c_i⁺ − c_i = (x − y)/(K·η) − c. Here x is
+	// the global model, y the trained model and c the server's control variate.
+	for _, r := range l.Touched() {
 		d := change[r.From:r.To]
 		copy(d, l.Global[r.From:r.To])
 		kernel.Axpy(d, -1, l.Params[r.From:r.To])
@@ -54,14 +60,17 @@ func (s Scaffold) Local(l *Local) error {
 // Server implements Strategy.
 func (s Scaffold) Server(r *Round) error {
 	c, share := r.State[0], r.Share()
-	for i, change := range r.Vector(0) { // c ← c + |S|/N · mean of c_i⁺ − c_i
+	// Add the mean change of the nodes' control variates to the server's control variate, scaled by
+	// the fraction of nodes that participated.
+	for i, change := range r.Vector(0) {
 		c[i] = float32(float64(c[i]) + float64(share*change))
 	}
 	return s.FedAvg.Server(r)
 }
 
-// Check rejects optimisers whose steps are not a sum of gradients. It also rejects clipping,
-// because c would then no longer be the mean of all c_i.
+// Check rejects optimisers whose steps are not a sum of gradients. It also rejects clipping of
+// updates, because the server's control variate would then no longer be the mean of the nodes'
+// control variates.
 func (Scaffold) Check(a *Algorithm) error {
 	return cmp.Or(a.checkLocalOptimiser(0), a.checkUnclipped("scaffold"))
 }

@@ -7,10 +7,10 @@ import (
 	"choir.example/model"
 )
 
-// A strategy's scalar is rounded to a multiple of 2^-23 and sent as two digits in base 2^23, each
-// in its own entry of Update.Scalars. The split keeps each entry within the allowed range after it
-// is multiplied by the update's weight. The server recovers the exact sum of the scalars from the
-// sums of the two digits.
+// A strategy can send single numbers (scalars) with an update. Each one is rounded to a multiple of
+// 2^-23 and split into two digits in base 2^23. Each digit has its own element in Update.Scalars.
+// The split keeps these elements within the allowed range after they are multiplied by the update's
+// weight. The server recovers the exact sum of the scalars from the sums of the two digits.
 const (
 	scalarDigits = 2
 	scalarBase   = MaxQ           // base of the digits; a scalar of 1 is sent as scalarBase

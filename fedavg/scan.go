@@ -51,8 +51,10 @@ type payloadScanner struct {
 	shapeErr error // first shape mismatch; once it is set, nothing more is added
 	block    []int32
 
-	vector      int     // index of the vector being read
-	squaredNorm float64 // squared norm of that vector so far, accumulated as in checkVector
+	vector int // index of the vector being read
+	// squaredNorm is the sum of the squares of the current vector's values so far. They are added
+	// in the same order as in checkVector, so both compute the same norm.
+	squaredNorm float64
 }
 
 func (c *payloadScanner) read(from io.Reader, size int64) (*Payload, error) {
@@ -65,8 +67,9 @@ func (c *payloadScanner) read(from io.Reader, size int64) (*Payload, error) {
 	return p, cmp.Or(c.shapeErr, p.checkTail(s))
 }
 
-// maxNonVectorBytes returns an upper bound on the bytes that are buffered while a payload or sum is
-// streamed. They hold the names, the scalars, and the histograms and Sums of evaluations.
+// maxNonVectorBytes returns an upper bound on the encoded size of everything in a payload or sum
+// except its vectors. This covers the names, the scalars and the evaluation results. These fields
+// are buffered in memory while the vectors are streamed.
 func maxNonVectorBytes(scalars, evaluations int) int {
 	return 128<<10 + 8*scalars + evaluations<<17
 }
@@ -109,9 +112,9 @@ func (c *payloadScanner) begin(length int) {
 	}
 }
 
-// check validates the next values of the vector. The at argument is the index of the first value,
-// or -1 if it is unknown. The narrow argument is true if the values are already known to be within
-// the shape's limit.
+// check validates the next values of the vector that is being read. It receives the index of the
+// first value, or -1 if the index is unknown. If narrow is true, the values are already known to be
+// within the allowed range, and the range check is skipped.
 func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 	limit := c.shape.maxMagnitude()
 	if !narrow {
@@ -133,8 +136,9 @@ func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 
 func (c *payloadScanner) adds() bool { return c.into != nil && c.shapeErr == nil }
 
-// accumulate validates the next coordinates of the vector, and adds them to the sum if there is
-// one. The arguments are those of check.
+// accumulate validates the next values of the vector that is being read, starting at the given
+// index. If the scanner is building a sum and the payload is valid so far, it also adds the values
+// to the sum. If narrow is true, the values are already known to be within the allowed range.
 func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	c.check(q, at, narrow)
 	if c.adds() {
@@ -155,8 +159,10 @@ func (c *payloadScanner) dense(v *intReader[int32]) int {
 	return v.length
 }
 
-// sparse reads one vector written by writeSparse and returns its length. If it adds the values to a
-// sum, it buffers the run lengths in their packed form.
+// sparse reads one vector in the sparse encoding (see writeSparse) and returns the vector's length.
+// That encoding lists the lengths of the runs of zeros and non-zeros before the values. If the
+// values are to be added to a sum, the run lengths are kept in memory, still encoded, to determine
+// each value's position.
 func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	length := r.Uint()
 	if length > uint64(maxN) {

@@ -20,9 +20,9 @@ type Counted struct {
 }
 
 // Combine performs the server step of a round. It computes the next model from the cohort's updates
-// and returns it in a new slice. It does not modify the global argument, but updates the state
-// argument in place. The initial state comes from FirstState. It returns ErrServerDiverged if a
-// result is not finite.
+// and returns it in a new slice. The current global model is not modified. The server's state,
+// which initially comes from FirstState, is updated in place. Combine returns ErrServerDiverged if
+// a result is not finite.
 func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]float32, error) {
 	return a.learner(c.Round).serverUpdate(global, state, c)
 }

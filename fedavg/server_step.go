@@ -1,7 +1,7 @@
 package fedavg
 
-// stepBlock is the number of parameters that the server updates at a time, if stepsInBlocks is
-// true.
+// stepBlock is the number of parameters that the server updates at a time when it computes the next
+// model block by block.
 const stepBlock = 1 << 12
 
 // serverStep computes the round's mean vectors and calls the strategy's Server method. step(i) is
@@ -40,7 +40,8 @@ func (a *Algorithm) stepsInBlocks() bool {
 	return false
 }
 
-// serverStepByBlock is like serverStep but processes one block of parameters at a time.
+// serverStepByBlock computes the next model one block of parameters at a time. For each block, it
+// computes the weighted mean of the updates and calls the strategy's Server method.
 func (a *Algorithm) serverStepByBlock(whole *Round, s *Sum, step func(int) float64) error {
 	r, weight := *whole, float64(s.Weight)
 	r.State = make([][]float32, len(whole.State))

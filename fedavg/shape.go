@@ -13,12 +13,15 @@ import (
 	"choir.example/model/task"
 )
 
-// Shape describes the updates of a round. The coordinator derives it from the plan.
+// Shape specifies the lengths, limits and encodings that the updates of a round must follow. The
+// coordinator derives it from the round's settings.
 type Shape struct {
-	Vectors     []int // length of each vector
-	Scalars     int   // number of scalars
-	Ballots     int   // number of votes on the next step sizes; they follow the other scalars
-	Evaluations int   // number of evaluations, at most MaxParts
+	Vectors []int // length of each vector
+	Scalars int   // number of scalars
+	// Ballots is the number of votes in an update for the adaptive codec's next quantisation step
+	// sizes. The votes are stored at the end of the scalars.
+	Ballots     int
+	Evaluations int // number of evaluations, at most MaxParts
 	// Task is the prediction task of the evaluated model. If it is nil, it is derived from Classes.
 	Task task.Task
 	// Classes is the evaluated model's number of classes. If it is above 1, evaluations have no
@@ -30,8 +33,10 @@ type Shape struct {
 	// Summed is true if the vectors are already sums over a node's examples. They are then added
 	// without being multiplied by the update's weight.
 	Summed bool
-	Bits   int  // bits per coordinate if fewer than 24, which limits the values; otherwise 0
-	Coded  bool // whether updates may be entropy-coded
+	// Bits is the number of bits per coordinate, which limits the coordinates' magnitude. It is 0
+	// if the full 24 bits are used.
+	Bits  int
+	Coded bool // whether updates may be entropy-coded
 
 	Reported bool // whether evaluations may include an external trainer's own metrics
 	// Review is set if the scalars hold extra statistics about the evaluated models, such as their
@@ -150,8 +155,9 @@ func checkVector(v []int32, length int, limit int32, clipSquared int64) error {
 	if clipSquared <= 0 {
 		return nil
 	}
-	// The sum is rounded once it exceeds 2^53. Add in the same order as codec.Clip, so that both
-	// compute the same norm.
+	// Above 2^53, a float64 sum is rounded, so the result depends on the order of the additions.
+	// Use the same order as codec.Clip, so that this check computes the same norm as the node did
+	// when it clipped the vector.
 	var squared float64
 	for _, q := range v {
 		squared += float64(int64(q) * int64(q))
@@ -170,16 +176,18 @@ func outOfRangeError(q, limit int32) string {
 	return fmt.Sprintf("%d is outside ±%d", q, limit)
 }
 
-// CheckEvaluation returns an error if no model could have produced the evaluation's counts on at
-// most maxN examples. If classes is above 1, the evaluation must have no histograms.
+// CheckEvaluation returns an error if a node's evaluation result is impossible, or covers more than
+// maxN examples. If the number of classes is above 1, the result must contain no score histograms.
 func CheckEvaluation(e *model.Evaluation, maxN int64, classes int) error {
 	return task.ForClasses(classes).Check(e, maxN)
 }
 
-// maxSums is the maximum length of an evaluation's Sums.
+// maxSums is the maximum number of task-specific metric sums in one evaluation
+// (model.Evaluation.Sums).
 const maxSums = 1 << 13
 
-// checkSums checks the number and the magnitude of an evaluation's Sums, without interpreting them.
+// checkSums returns an error if an evaluation has too many task-specific metric sums, or if one of
+// them is too large for the number of examples. It does not interpret the sums.
 func checkSums(e *model.Evaluation, maxN int64) error {
 	if n := len(e.Sums); n > maxSums {
 		return fmt.Errorf("got %d metric sums; expected at most %d", n, maxSums)

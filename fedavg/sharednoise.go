@@ -24,11 +24,15 @@ func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
 		if l.Weight < int64(l.Examples) {
 			kernel.Scale(sum, float32(float64(l.Weight)/float64(l.Examples)))
 		}
-		addNoise(sum) // the results are grid integers, which float32 represents exactly
+		// After the noise is added, the values are integers on the quantisation grid. float32
+		// represents them exactly, so the conversion below loses nothing.
+		addNoise(sum)
 		for i, v := range sum {
 			q[i] = int32(v)
 		}
-		clear(sum) // the trainer's step is unused; zero it so that it cannot diverge
+		// The trainer goes on to take an optimiser step with this gradient, but the result is not
+		// used. Zero the gradient so that the step cannot diverge.
+		clear(sum)
 	}
 	w.Private = &private
 	copy(l.Params, l.Global)

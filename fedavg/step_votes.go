@@ -21,11 +21,13 @@ const stepToRMS = 4
 
 // Finer step sizes for special cases, as multiples of the vector's root mean square.
 const (
-	// mirroredToRMS applies to a vector whose rounding errors feed back into the next round. With a
-	// coarser step size, the errors would grow.
+	// mirroredToRMS applies to an update vector that nodes also add to their own state, as in
+	// SCAFFOLD. Its rounding errors feed back into the next round, and would grow with a coarser
+	// step size.
 	mirroredToRMS = 1
-	// singleToRMS applies where rounding errors do not average out. For example, robust rules
-	// compare individual updates, and the median of values that are mostly zero is zero.
+	// singleToRMS applies where the rounding errors of different nodes do not average out. For
+	// example, a robust rule may take the median of the individual updates. With a coarse step
+	// size, most values would round to zero, and so would their median.
 	singleToRMS = 1.0 / 16
 	// noisedToRMS applies to a differentially private update, which is mostly noise. Rounding with
 	// stepToRMS would triple the update's variance. In addition, all nodes use the step size of the
@@ -34,20 +36,27 @@ const (
 	noisedToRMS = 1.0 / 32
 )
 
-// noisedBits is the encoded size, in bits, of a normally distributed coordinate at noisedToRMS.
+// noisedBits is the typical number of bits per coordinate in a differentially private update with
+// the adaptive codec. It assumes normally distributed values and the step size given by
+// noisedToRMS.
 const noisedBits = 7
 
-// largeModelParams is the number of parameters at which the size of updates starts to matter.
-// Smaller models use a proportionally finer step size. A model of half the size therefore needs one
-// more bit per parameter, but its updates are still smaller.
+// largeModelParams is the number of parameters from which the adaptive codec compresses updates at
+// full strength. Updates of smaller models are small anyway, so they use a proportionally finer
+// quantisation step. A model of half the size needs one more bit per parameter, but its updates are
+// still smaller in total.
 const largeModelParams = 1 << 16
 
-// ballotLen is the number of choices on a ballot.
+// ballotLen is the number of options that a node has when it votes on the next quantisation step
+// size.
 const ballotLen = 32
 
-// ballotChoices defines the options with which nodes vote on the next step size, and how each
-// option changes it. In the first round, adjacent options differ by a factor of two, so that any
-// model reaches a suitable step size by the second round.
+// ballotChoices defines the options that nodes have when they vote on the next quantisation step
+// size. The options are numbered from 0 to maxMove. The stay field is the option that keeps the
+// step size, and the spacing field is the difference in exponent between adjacent options.
+//
+// In the first round, adjacent options differ by a factor of two, so that any model reaches a
+// suitable step size by the second round.
 type ballotChoices struct{ stay, spacing, maxMove int32 }
 
 var (
@@ -65,8 +74,8 @@ func (a *Algorithm) ballots() int {
 	return 1 + a.Strategy.Needs().Vectors
 }
 
-// choices returns the ballot choices for the i-th vector, and the step size that they are relative
-// to.
+// choices returns the options for the vote on the next quantisation step size of an update's i-th
+// vector. The options are changes relative to a reference step size, which is the second result.
 func (a *Algorithm) choices(i int) (ballotChoices, int32) {
 	if len(a.steps) == 0 {
 		return firstChoices, intcodec.FirstStep
@@ -95,21 +104,24 @@ func (a *Algorithm) stepRatio(i int) float64 {
 	return ratio
 }
 
-// vote fills in the ballot for the i-th vector, given the vector's norm. A zero vector gives no
-// information about the next update, so it votes to keep the current step size.
+// vote records the node's vote on the next quantisation step size of an update's i-th vector. The
+// preferred step size is proportional to the vector's norm. A zero vector gives no information
+// about the next update, so the node then votes to keep the current step size.
 func (a *Algorithm) vote(ballot []int64, i int, norm float64) {
 	c, from := a.choices(i)
 	choice := c.stay
 	if norm > 0 {
 		want := intcodec.NearestStep(a.stepRatio(i) * norm / math.Sqrt(float64(a.Size())))
-		// ties go to the finer step size
+		// Choose the option that is nearest to the preferred step size. If two are equally near,
+		// choose the finer one.
 		choice += int32(math.Ceil(float64(want-from)/float64(c.spacing) - .5))
 	}
 	clear(ballot)
 	ballot[min(max(choice, 0), c.maxMove)] = 1
 }
 
-// checkBallots returns an error unless scalars ends with n ballots of exactly one vote each.
+// checkBallots validates an update's votes on the next quantisation step sizes. The scalars must
+// end with n one-hot vectors, each of which is one vote.
 func checkBallots(scalars []int64, n int) error {
 	for i := range n {
 		ballot := ballotOf(scalars, i, n)
@@ -121,14 +133,16 @@ func checkBallots(scalars []int64, n int) error {
 	return nil
 }
 
-// ballotOf returns the i-th of the n ballots at the end of scalars.
+// ballotOf returns the elements of scalars that hold the vote on the i-th vector's quantisation
+// step size. The scalars end with n such votes.
 func ballotOf(scalars []int64, i, n int) []int64 {
 	return scalars[len(scalars)-(n-i)*ballotLen:][:ballotLen]
 }
 
-// NextSteps returns the adaptive codec's step sizes for the round after the given training round.
-// Call it on the algorithm that At returned for the given round, with the sum that Combine
-// accepted. Masked updates contain no votes on step sizes, so NextSteps computes none for them.
+// NextSteps returns the adaptive codec's quantisation step sizes for the round after the given
+// training round. It takes the median of the nodes' votes, which are part of the sum. Call it on
+// the algorithm that At returned for the given round, with the sum that Combine accepted. If the
+// round's updates contain no votes, as with masked updates, the step sizes stay unchanged.
 func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 	n := a.ShapeIn(round).Ballots
 	if n == 0 {
@@ -136,7 +150,8 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 	}
 	next, moved := make([]int32, n), false
 	for i := range next {
-		if i > 0 && a.Clip > 0 { // all vectors share one step size; see stepOf
+		// If updates are clipped, all vectors use the step size of the first vector.
+		if i > 0 && a.Clip > 0 {
 			next[i] = next[0]
 			continue
 		}
@@ -145,16 +160,19 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 		next[i] = max(min(from+(choice-c.stay)*c.spacing, a.maxStep()), intcodec.FinestStep)
 		moved = moved || choice != c.stay
 	}
-	if !moved { // keep steps empty after an all-zero first round, to reuse firstChoices
+	// If the nodes voted for no change, return the existing slice. After a first round in which all
+	// updates were zero, that slice is still empty, so the next round again offers the first
+	// round's wide range of step sizes.
+	if !moved {
 		return a.steps
 	}
 	return next
 }
 
-// medianChoice returns the median choice in a histogram of votes. The stay argument is the choice
-// that keeps the current step size. If the two middle votes differ, the result is the choice
-// between them that is nearest to stay. Changing the step size therefore requires more than half of
-// the nodes.
+// medianChoice returns the median of the nodes' votes on the next quantisation step size, given the
+// number of votes for each option. If the two middle votes differ, it picks the option between them
+// that changes the step size the least. The last parameter is the option that means no change.
+// Changing the step size therefore requires more than half of the nodes.
 func medianChoice(votes []int64, stay int32) int32 {
 	var all int64
 	for _, n := range votes {

@@ -71,11 +71,13 @@ type Local struct {
 	// Train.
 	Config model.TrainConfig
 
-	client     *Client
-	work       *Work
-	train      func(cfg model.TrainConfig) (model.Training, error)
-	loss       func() (float64, error)
-	correction *gradientCorrection // describes Config.Adjust for external trainers; nil if unknown
+	client *Client
+	work   *Work
+	train  func(cfg model.TrainConfig) (model.Training, error)
+	loss   func() (float64, error)
+	// correction describes the gradient modification in Config.Adjust in a form that an external
+	// trainer can apply. It is nil if the strategy has provided no such description.
+	correction *gradientCorrection
 }
 
 // Train trains Params on the node's examples, using Config.

@@ -42,8 +42,12 @@ type Sum struct {
 	Evaluated []int64
 	Cut       Cut // number of coordinates that the updates clamped to the grid's range
 
-	summed   bool // see Shape.Summed
-	reviewed bool // see Shape.Review
+	// summed is true if vectors are added without being multiplied by the update's weight (see
+	// Shape.Summed).
+	summed bool
+	// reviewed is true if the scalars hold review statistics, which an update may omit (see
+	// Shape.Review).
+	reviewed bool
 }
 
 // NewSum returns an empty sum for updates of the given shape. The sum uses eight bytes per
@@ -110,7 +114,8 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 			return fmt.Errorf("subtract update: evaluation %d of the update is not in the sum", i)
 		}
 	}
-	factor := int32(sign * u.Weight) // fits, because a weight is at most 2^20
+	// The conversion to int32 cannot overflow, because a weight is at most 2^20.
+	factor := int32(sign * u.Weight)
 	if s.summed {
 		factor = int32(sign)
 	}
@@ -135,9 +140,9 @@ func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	return nil
 }
 
-// evaluatedCount returns 1 if the evaluation has examples, and 0 otherwise. A node without
-// validation examples adds nothing to the sum, so it does not help to hide the other nodes'
-// contributions.
+// evaluatedCount returns 1 if the evaluation covers at least one example, and 0 otherwise. It is
+// used to count the nodes that really contributed to a summed evaluation. A node without validation
+// examples is not counted, because it does not help to hide the other nodes' results in the sum.
 func evaluatedCount(e *model.Evaluation) int64 { return min(e.Examples, 1) }
 
 // AddDelta quantises a delta and adds it to a sum that has one vector. It returns the number of
@@ -255,8 +260,8 @@ func (s *Sum) Encode() []byte {
 	return s.encode(func(w *canon.Writer) { writeVectors(w, s.Vectors) })
 }
 
-// encode writes the sum to a new Writer and returns the Writer's buffer. It calls vectors to write
-// the vectors.
+// encode returns the sum's encoding. It writes all fields itself except the vectors, which the
+// given callback must write.
 func (s *Sum) encode(vectors func(*canon.Writer)) []byte {
 	w := canon.Writer{Buf: make([]byte, 0, prefixBytes)}
 	w.Uint(versionFor(s.Cut, s.Evaluations))
@@ -286,8 +291,8 @@ func DecodeSum(b []byte) (*Sum, error) {
 	return s, nil
 }
 
-// readSum reads a whole sum. It calls vectors to read the vectors into s, after it has set s.Weight
-// and s.Count.
+// readSum decodes a whole sum, but delegates the vectors to the given callback. The callback must
+// read the vectors into s. When it runs, s.Weight and s.Count are already set.
 func readSum(r *canon.Reader, vectors func(s *Sum)) (*Sum, error) {
 	version, err := readVersion(r)
 	if err != nil {

@@ -32,13 +32,15 @@ const (
 // If a node sends two different payloads for the same (Job, Round, Attempt), the coordinators
 // record an incident.
 type Header struct {
-	Cluster string   // name of the federation
-	Job     string   // name of the job
-	Round   uint64   // round number within the job; 0 is the statistics round
-	Attempt uint32   // attempt number within the round, starting at 1
-	Node    string   // name of the node that signs the payload
-	Plan    [32]byte // digest of the round's recorded plan
-	Model   [32]byte // blob id of the global model; zero in a statistics round
+	Cluster string // name of the federation
+	Job     string // name of the job
+	Round   uint64 // round number within the job; 0 is the statistics round
+	Attempt uint32 // attempt number within the round, starting at 1
+	Node    string // name of the node that signs the payload
+	// Plan is a digest of the round's settings, such as the job specification, the model, the seed
+	// and the cohort.
+	Plan  [32]byte
+	Model [32]byte // blob id of the global model; zero in a statistics round
 }
 
 // Update is one node's contribution to a round, quantised to integers.
@@ -52,8 +54,10 @@ type Update struct {
 	// that the node received. In an evaluation round, there is one for each candidate model, in
 	// order.
 	Evaluations []model.Evaluation
-	Cut         Cut  // counts clamped coordinates in Vectors; Cut.Updates is 1 if they were counted
-	Sparse      bool // whether to omit zeros when encoding Vectors (or Scalars, if Vectors is empty)
+	// Cut counts the coordinates in Vectors that were clamped to the quantisation grid's range.
+	// Cut.Updates is 1 if the node reports this count, and 0 otherwise.
+	Cut    Cut
+	Sparse bool // whether to omit zeros when encoding Vectors (or Scalars, if Vectors is empty)
 	// Bits is the number of bits per coordinate in the encoding. Coordinates are encoded in whole
 	// bytes instead if Bits is 0, or if that encoding is shorter. Coordinators support this field
 	// since protocol version 3.

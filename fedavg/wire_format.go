@@ -123,9 +123,9 @@ func (f wireFormat) writeValues(w *canon.Writer, v []int32) {
 	}
 }
 
-// openValues returns a reader for coordinates written by writeValues. In the bit-packed and
-// entropy-coded formats, it accepts at most maxN coordinates, and the caller must read them in
-// blocks of blockLength, except for the last block.
+// openValues returns a reader for coordinates written by writeValues. Two restrictions apply if the
+// format is bit-packed or entropy-coded. The list may have at most maxN coordinates, and every read
+// except the last must be for exactly blockLength coordinates.
 func (f wireFormat) openValues(r *canon.Reader, maxN int) *intReader[int32] {
 	if !f.coded && f.bits == 0 {
 		return newIntReader[int32](r)
@@ -178,8 +178,8 @@ func (f wireFormat) writeScalars(w *canon.Writer, u *Update) {
 	}
 }
 
-// readScalars reads scalars written by writeScalars. The vectors argument is the number of vectors
-// in the payload.
+// readScalars reads scalars written by writeScalars. It needs the number of vectors in the payload,
+// because scalars are encoded sparsely only in a sparse payload that has no vectors.
 func (f wireFormat) readScalars(r *canon.Reader, vectors, maxN int) []int64 {
 	if f.sparse && vectors == 0 {
 		return readSparseScalars(r, maxN)
@@ -187,7 +187,8 @@ func (f wireFormat) readScalars(r *canon.Reader, vectors, maxN int) []int64 {
 	return f.countsReader(min(maxN, maxScalars))(r)
 }
 
-// writeCounts writes a list of scalars, a histogram or the Sums of an evaluation.
+// writeCounts writes a list of 64-bit integers, entropy-coded if the format requires it. It is used
+// for an update's scalars, and for the histograms and metric sums of its evaluations.
 func (f wireFormat) writeCounts(w *canon.Writer, v []int64) {
 	if f.coded {
 		writeCoded(w, v)

@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// Word returns the known word that the user probably meant by the word argument, or "" if none is
-// similar. If the argument has at least three letters and is a prefix of exactly one known word,
-// that known word is the result. Otherwise the result is the first known word with the smallest
-// edit distance, provided that the distance is at most about a third of the argument's length. The
+// Word returns the known word that the user probably meant to type, or "" if none is similar. The
 // comparison ignores case.
+//
+// If the input has at least three letters and is a prefix of exactly one known word, Word returns
+// that word. Otherwise it returns the first known word with the smallest edit distance. That
+// distance may be at most about a third of the input's length.
 func Word(word string, known []string) string {
 	if whole := completePrefix(word, known); whole != "" {
 		return whole

@@ -59,7 +59,8 @@ func In(section string, err error) error {
 		fmt.Errorf(": %w", err)}
 }
 
-// At is like In but prefixes only the path, not the error text.
+// At prefixes the path of a setting error with the section that contains the setting. Unlike In, it
+// leaves the error text unchanged. It returns nil if err is nil.
 func At(section string, err error) error {
 	if err == nil {
 		return nil

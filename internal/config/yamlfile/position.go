@@ -56,8 +56,9 @@ func keyLine(path, keys string) (line int) {
 	return line
 }
 
-// childNode looks up a key in a mapping, or an index in a list. It returns the node whose line
-// should be reported, and the value.
+// childNode looks up a key in a YAML mapping, or an index in a YAML list. The first result is the
+// YAML node whose line an error should cite: the mapping key, or the list item. The second result
+// is the value. Both are nil if nothing is found.
 func childNode(n *yaml.Node, key string) (at, value *yaml.Node) {
 	switch n.Kind {
 	case yaml.SequenceNode:

@@ -207,7 +207,9 @@ func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {
 func (w decoder) list(key string, n *yaml.Node, v reflect.Value) error {
 	if n.Kind != yaml.SequenceNode {
 		err := w.fail(n, key, "expected a list such as [a, b], not %s", describeNode(n))
-		if n.Tag == "!!null" { // for example, the user removed the list's last item
+		// A key without a value is null in YAML. This happens, for example, when the user removes
+		// the last item of a list.
+		if n.Tag == "!!null" {
 			return usererr.WithHint(err, "for an empty list, remove the key")
 		}
 		return err
@@ -248,7 +250,9 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		}
 		v.SetInt(int64(d))
 	case v.Kind() == reflect.String:
-		if n.Tag != "!!str" { // for 1e3, true or 2026-01-01, it is unclear whether a string was meant
+		// Reject unquoted values that YAML reads as another type, such as 1e3, true or 2026-01-01.
+		// It is unclear whether the user meant a string.
+		if n.Tag != "!!str" {
 			return usererr.WithHint(bad, fmt.Sprintf("if you mean a string, put it in quotes: %q", n.Value))
 		}
 		v.SetString(n.Value)

@@ -29,7 +29,9 @@ func Set(from, assignment string, into any) error {
 		return nil
 	}
 	var doc yaml.Node
-	if v.Kind() == reflect.String { // use the text verbatim, because shells remove quotes
+	// For a string field, use the text as it is instead of parsing it as YAML. The shell has
+	// already removed any quotes that would mark it as a string.
+	if v.Kind() == reflect.String {
 		doc.Content = []*yaml.Node{{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}}
 	} else if strings.ContainsAny(text, "\n\r") {
 		return usererr.Usage(fmt.Sprintf("%s %s: the value has more than one line", from, path), "")
@@ -48,9 +50,10 @@ func Set(from, assignment string, into any) error {
 	return nil
 }
 
-// CheckZeros rejects an assignment that sets all values of a section to zero, if such a section
-// would silently get its defaults instead. Call it after all assignments, because a later
-// assignment may set another value in the section.
+// CheckZeros returns an error if a PATH=VALUE assignment has left all values of a section at zero.
+// It checks only sections in which all zeros mean "use the defaults", because the user's zeros
+// would be silently ignored there. Call it after all assignments, because a later assignment may
+// set another value in the section.
 func CheckZeros(from, assignment string, of any) error {
 	path, _, _ := strings.Cut(assignment, "=")
 	v, at := reflect.ValueOf(of).Elem(), ""

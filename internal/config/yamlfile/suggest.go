@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// suggestKey returns the hint for an unknown key. If the key is valid in other sections, the hint
-// names them. Otherwise it suggests a similar key. If the key's plural is valid in the current
-// section (seeds for seed), the hint prefers the plural to another section.
+// suggestKey returns the hint for an unknown key. If the key is valid in a nested section, the hint
+// names that section. Otherwise it suggests a similar key. There is one exception: if the key's
+// plural is valid in the current section (seeds for seed), the hint always suggests a similar key.
 func suggestKey(key string, fields []Field) string {
 	var known, sections []string
 	for _, f := range fields {

@@ -83,8 +83,8 @@ func nodeOf(v reflect.Value) *yaml.Node {
 	panic("unsupported type " + v.Type().String())
 }
 
-// itemNode is like nodeOf but also returns a node for a zero value, because list items cannot be
-// omitted.
+// itemNode returns the YAML node for an item of a list. It returns a node even for a zero value,
+// because list items, unlike keys, cannot be omitted.
 func itemNode(v reflect.Value) *yaml.Node {
 	if n := nodeOf(v); n != nil {
 		return n

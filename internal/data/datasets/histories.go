@@ -17,9 +17,9 @@ type Histories struct {
 	Country          []int32   // country of each user's first purchase; nil if unknown
 }
 
-// Windows returns one example for each training item except a user's first. The target is the item.
-// The input is a window of the given length with the items that precede it, left-padded with 0.
-// Classes range from 0 to MaxItem.
+// Windows returns examples for next-item prediction. Each training item, except a user's first, is
+// the target of one example. The example's input is the items that precede the target, cut or
+// left-padded with 0 to the given length. Classes range from 0 to MaxItem.
 func (h *Histories) Windows(length int) Set {
 	s := Set{Input: []int{length}, Targets: 1, Classes: h.MaxItem + 1}
 	for _, items := range h.Train {
@@ -58,10 +58,10 @@ func appendNewest(x []float32, items []int32, length int) []float32 {
 	return x
 }
 
-// Pairs returns (user, item) examples with negative sampling. Each training item has the target 1.
-// It is followed by the given number of negatives, which have the target 0 and are drawn at random
-// from outside the user's training items. A user whose training items include every item gets no
-// negatives.
+// Pairs returns (user, item) examples with negative sampling. Each training item gives a positive
+// example, with the target 1, followed by the given number of negative examples, with the target 0.
+// A negative example uses a random item that is not among the user's training items. If there is no
+// such item, the user gets no negative examples.
 func (h *Histories) Pairs(negatives int, seed uint64) Set {
 	s := Set{Input: []int{2}, Targets: 1, Classes: 1}
 	rng := rand.New(rand.NewPCG(seed, 0x7061697273))

@@ -16,11 +16,14 @@ import (
 // Set holds examples as flat arrays of inputs and targets, ready for training. It is used for
 // public data sets and pooled baselines, never for a node's rows.
 type Set struct {
-	X     []float32 // the inputs of all examples, concatenated
-	Y     []float32 // the targets of all examples, concatenated: a class, 0 or 1, or the next id
-	Input []int     // shape of one example in X: [features], [ids], or [height, width, channels]
-	// Targets is the number of targets per example: 1, or one per time step. It is 0 for ranking
-	// losses, which only use values in X.
+	X []float32 // the inputs of all examples, concatenated
+	// Y holds the targets of all examples, concatenated. A target is a class index, a binary label
+	// (0 or 1), or the next id in a sequence.
+	Y     []float32
+	Input []int // shape of one example in X: [features], [ids], or [height, width, channels]
+	// Targets is the number of values in Y per example. It is 1, or the number of time steps if
+	// each step has a target. It is 0 for ranking losses, which need no targets because they only
+	// use values in X.
 	Targets int
 	Classes int // number of classes (targets are 0 to Classes-1); 1 for a binary target
 }
@@ -55,9 +58,9 @@ func (s *Set) take(from *Set, i int) {
 	s.X, s.Y = append(s.X, from.X[i*n:(i+1)*n]...), append(s.Y, from.Y[i*m:(i+1)*m]...)
 }
 
-// Divide splits the examples at random into two new sets. The second set (part) gets the fraction
-// given by share, between 0 and 1, and the first set (rest) gets the remainder. Both sets keep the
-// original order.
+// Divide splits the examples at random into two new sets. The second set gets the given fraction of
+// the examples, between 0 and 1, and the first set gets the remainder. Both sets keep the original
+// order.
 func (s *Set) Divide(share float64, seed uint64) (rest, part Set) {
 	all := s.Len()
 	n := int(min(max(share, 0), 1) * float64(all))

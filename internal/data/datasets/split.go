@@ -32,8 +32,9 @@ func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	return p
 }
 
-// splitByTenths splits rows at random. The arguments validate and hold are the positions, in tenths
-// of the rows, at which the validation split and the test split start.
+// splitByTenths divides rows at random into training, validation and test splits. The last two
+// parameters are the points at which the validation split and the test split start, in tenths of
+// the rows. For example, 7 and 8 give 70 % training, 10 % validation and 20 % test rows.
 func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
 	rng := rand.New(rand.NewPCG(seed, 0x73706c6974))
 	var p Parts

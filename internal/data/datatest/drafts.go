@@ -73,7 +73,8 @@ func Drafted(d *infer.Draft, name string) schemas.Column {
 	return schemas.Column{}
 }
 
-// Shown returns all the text of a draft that would appear in its schema file.
+// Shown returns all the text that would appear in the file for an inferred schema. This includes
+// the notes, the warnings and the descriptions of ignored columns.
 func Shown(d *infer.Draft) string {
 	text := fmt.Sprint(string(d.Schema.Encode()), d.Notes, d.Warnings)
 	for _, c := range d.Ignored {

@@ -86,8 +86,9 @@ func Workbook(t testing.TB, method uint16, rows, shared, styles string) []byte {
 // TillHeader is the CSV header for the rows that TillRows returns.
 const TillHeader = "who,qty,amount,paid\n"
 
-// TillRows returns n random sales rows as CSV, and a format string for their totals row. The format
-// has two %s verbs, for the first and the last cell.
+// TillRows returns n random sales rows as CSV. It also returns a format string for a final row with
+// their totals, like the summary line of a sales report. The format has two %s verbs, for the first
+// and the last cell.
 func TillRows(seed uint64, n int) (rows, total string) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var text strings.Builder

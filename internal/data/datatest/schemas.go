@@ -117,8 +117,9 @@ var readShoppers = sync.OnceValue(func() (read struct {
 	return read
 })
 
-// ReadColumn reads values as the quoted cells of a CSV column named x, and returns the last row.
-// column is the JSON definition of x.
+// ReadColumn builds a CSV file in which a column named x holds the given values, quoted, one per
+// row. It reads the file and returns the last row. The caller supplies the JSON definition of x for
+// the schema.
 func ReadColumn(
 	t *testing.T, column string, how readers.CSV, values ...string,
 ) (schemas.Row, error) {

@@ -18,21 +18,25 @@ import (
 // were detected. It applies only where a new file is ambiguous and the user has set no option. The
 // fields correspond to those of Options and are empty if unknown.
 type Dialect struct {
-	// field separator of the files that use the Numbers format
+	// Separator is the field separator of the files from which Numbers was saved. The saved number
+	// format is assumed only for CSV files with the same separator.
 	Separator string `json:"separator,omitempty"`
-	Numbers   string `json:"numbers,omitempty"`  // number format: how 1249.5 is written
-	Dates     string `json:"dates,omitempty"`    // order of day and month
-	Zone      string `json:"zone,omitempty"`     // time zone of timestamps that have none
-	Encoding  string `json:"encoding,omitempty"` // encoding of files that are not UTF-8
-	Missing   string `json:"missing,omitempty"`  // words that mean a missing value
-	Positive  string `json:"positive,omitempty"` // word for true in a boolean label
-	Negative  string `json:"negative,omitempty"` // word for false in a boolean label
+	// Numbers is the number format, given as the way in which 1249.5 is written.
+	Numbers  string `json:"numbers,omitempty"`
+	Dates    string `json:"dates,omitempty"`    // order of day and month
+	Zone     string `json:"zone,omitempty"`     // time zone of timestamps that have none
+	Encoding string `json:"encoding,omitempty"` // encoding of files that are not UTF-8
+	Missing  string `json:"missing,omitempty"`  // words that mean a missing value
+	Positive string `json:"positive,omitempty"` // word for true in a boolean label
+	Negative string `json:"negative,omitempty"` // word for false in a boolean label
 	// ArrowZones is true if Parquet timestamps are read in the time zone of the file's Arrow schema
 	// when the table's schema has no zone. Tables created with storage format 3 or earlier read
 	// such timestamps in UTC and continue to do so.
 	ArrowZones bool `json:"arrow_zones,omitempty"`
 
-	Odd OddForms `json:"odd,omitzero"` // options of a later file that contradicted the fields above
+	// Odd holds the format options of a recent file that was written differently from the table's
+	// earlier files.
+	Odd OddForms `json:"odd,omitzero"`
 }
 
 // flags returns the names and values of the equivalent command-line flags.
@@ -65,15 +69,18 @@ func FlagText(name, value string) string {
 	return "--" + name + " " + value
 }
 
-// OddForms holds the format options of a single file that contradicted the table's Dialect. Each
-// field is empty if the most recent file that used the option agreed with the Dialect.
+// OddForms holds the format options of a single file that was written differently from the table's
+// earlier files. The table's Dialect switches to these options only if the next file uses them too.
+// A field is empty if the most recent file that used the option agreed with the Dialect.
 type OddForms struct {
-	// field separator of the file that used the Numbers format
+	// Separator is the field separator of the file whose differing number format is recorded in
+	// Numbers.
 	Separator string `json:"separator,omitempty"`
 	Numbers   string `json:"numbers,omitempty"`
 	Dates     string `json:"dates,omitempty"`
 	Encoding  string `json:"encoding,omitempty"`
-	// StandardLabels if the label used true/false or similar
+	// Positive is the file's word for true in a boolean label. It is StandardLabels if the file
+	// used standard words, such as true and false.
 	Positive string `json:"positive,omitempty"`
 	Negative string `json:"negative,omitempty"`
 }
@@ -98,9 +105,9 @@ func Changes(before, after Dialect) []string {
 		func(note string) bool { return note == "" })
 }
 
-// changeNote returns a one-line note on the changes since an earlier dialect, or "" if there are
-// none. It does not report a separator or a decimal point that is saved for the first time, because
-// files are read that way by default.
+// changeNote returns a one-line note for the user that lists the format options that differ from an
+// earlier dialect. It returns "" if there are none. The note omits a separator or a decimal point
+// that is saved for the first time, because files are read that way by default.
 func (d Dialect) changeNote(earlier Dialect) string {
 	var all []string
 	before := earlier.flags()
@@ -121,8 +128,9 @@ func (d Dialect) changeNote(earlier Dialect) string {
 	return "format options saved for later imports: " + strings.Join(all, "; ")
 }
 
-// conflictNote returns a one-line note on the options in which a file newly contradicts the
-// dialect, or "" if there are none.
+// conflictNote returns a one-line note for the user if a file was written differently from the
+// table's earlier files. It returns "" if there is no such conflict, or if the earlier dialect had
+// already recorded the same conflict.
 func (d Dialect) conflictNote(earlier Dialect) string {
 	if d.Odd == earlier.Odd || d.Odd == (OddForms{}) {
 		return ""
@@ -133,8 +141,9 @@ func (d Dialect) conflictNote(earlier Dialect) string {
 		d.Odd)
 }
 
-// Layout describes how a file is written. A workbook or Parquet file has no CSV format of its own,
-// so its Layout is the CSV format that its users are likely to expect.
+// Layout describes the format of a data file, such as its header, separator and encoding. An Excel
+// workbook or a Parquet file has no such CSV options. For those files, Layout holds the CSV format
+// that their users are likely to expect.
 type Layout struct {
 	JSON         bool     // each row is an object, and there is no header
 	Header       []string // column names as written in the file

@@ -26,14 +26,16 @@ func (s *sources) addImports(root, path string) error {
 	source = strings.NewReplacer("\\\n", " ", "\\\r\n", " ").Replace(source)
 	for _, statement := range importStatement.FindAllStringSubmatch(source, -1) {
 		from := statement[1]
-		if rest := strings.TrimLeft(from, "."); rest != from { // each dot goes up one level
+		// Convert a relative import to an absolute module name. Each leading dot goes up one
+		// directory level.
+		if rest := strings.TrimLeft(from, "."); rest != from {
 			up := strings.Repeat("../", len(from)-len(rest))
-			// cannot fail, because path is under root
+			// Rel cannot fail here, because path is under root.
 			folder, _ := filepath.Rel(root, filepath.Join(path, up))
 			from = strings.ReplaceAll(filepath.ToSlash(folder), "/", ".") + "." + rest
 		}
 		for item := range strings.SplitSeq(strings.Trim(statement[2], "()"), ",") {
-			words := strings.Fields(item) // NAME, or NAME as ALIAS
+			words := strings.Fields(item) // Each imported item has the form "NAME" or "NAME as ALIAS".
 			if len(words) == 0 {
 				continue
 			}

@@ -25,12 +25,13 @@ const (
 	OwnData = "own.data"
 )
 
-// Settings flattens an experiment into a map from dotted keys to values. The path of each input
-// file is replaced by the result of the name callback. If the experiment does not contain an
-// input's path, as for an encoder, the callback receives an empty path.
+// Settings flattens an experiment into a map from dotted keys to values. It replaces the path of
+// each input file by the string that the callback returns for it. Some inputs, such as a text
+// encoder, have a digest but no path in the experiment. For those, the callback receives an empty
+// path.
 //
-// The result omits trainer.files, the location through which a trainer exchanges models. If digests
-// is not empty, it also omits trainer.dir.
+// The result omits trainer.files, the location through which a trainer exchanges models. If the map
+// of digests is not empty, the result also omits trainer.dir.
 func Settings(
 	experiment any, digests map[string]string, name func(key, path string) string,
 ) (map[string]string, error) {
@@ -72,7 +73,8 @@ func Settings(
 	return values, nil
 }
 
-// Unnamed is a name function for Settings that replaces every path with the empty string.
+// Unnamed is a callback for Settings that replaces the path of every input file with the empty
+// string.
 func Unnamed(_, _ string) string { return "" }
 
 func flatten(key string, v any, into map[string]string) {

@@ -36,7 +36,8 @@ func (s *sources) addShell(code string, folders ...string) error {
 		}
 		for _, folder := range folders {
 			s.addPythonPath(word, folder)
-			// The path may be the value of a flag or a variable.
+			// The word may have the form --flag=PATH or NAME=PATH, so skip everything up to the
+			// first equals sign.
 			if err := s.addScript(resolve(folder, word[strings.IndexByte(word, '=')+1:])); err != nil {
 				return err
 			}

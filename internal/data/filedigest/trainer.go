@@ -101,7 +101,9 @@ func (s *sources) addWord(key, word, path string) (err error) {
 		return s.addShellFile(path)
 	case ".py":
 		s.noteScript(path)
-		if filepath.Ext(word) != ".py" { // add a module key, so that LacksSource finds this script
+		// LacksSource recognises Python code only by a .py extension or by a module digest. This
+		// script's name lacks the extension, so also record it as a module.
+		if filepath.Ext(word) != ".py" {
 			_, err = s.add(modulePrefix+"__main__", path)
 		}
 	}
@@ -157,7 +159,7 @@ func language(path string) string {
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return "" // computing the file's digest reports this error
+		return "" // The error can be ignored here. It is reported when the file's digest is computed.
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(f, 256))

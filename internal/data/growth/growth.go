@@ -32,14 +32,24 @@ import (
 type Growth struct {
 	from, schema *schemas.Schema
 	places       []int
-	features     int                  // cached feature count of schema, or 0
-	words        []map[string]float64 // vocabulary per column, built lazily by index
-	unknown      []int                // per column, the number of values read as missing
-	nulls        []nullWords          // per column
-	nullInRow    bool                 // the current row has a pending entry in nulls
-	changes      []change             // undo log since the last commit
-	grown        bool                 // a committed row has extended the schema
-	absent       []int                // see Absent
+	// features caches the schema's number of features. It is 0 if that number must be recomputed.
+	features int
+	// words maps each column's known categories or ids to the numbers that represent them in a row.
+	// A column's map is built on first use.
+	words []map[string]float64
+	// unknown counts, for each column, the values that could not be added to the schema and were
+	// read as missing instead.
+	unknown []int
+	// nulls records, for each column, the words such as None that were read as missing values.
+	nulls []nullWords
+	// nullInRow is true if the current row contains a word such as None that is not yet counted in
+	// nulls.
+	nullInRow bool
+	// changes is an undo log of the schema changes made for the current row.
+	changes []change
+	grown   bool // a committed row has extended the schema
+	// absent holds the indexes of the columns that the most recent row lacked.
+	absent []int
 }
 
 // change is an undo record: the state of column k before a value was read into it.
@@ -49,13 +59,15 @@ type change struct {
 	unknown bool // the value was read as missing; the column did not change
 }
 
-// nullWords counts the words, such as None, that were read as missing values because they are not
-// in a column's vocabulary. They are reported because they may be real categories. They are not in
-// the undo log, because readers accept them whether or not the schema can grow.
+// nullWords counts the words in one column, such as None, that were read as missing values because
+// they are not in the column's vocabulary. These words are reported to the user, because they may
+// be real categories. They are tracked separately from schema changes, because readers accept them
+// whether or not the schema can grow.
 type nullWords struct {
-	count   int
-	first   []string // the first few distinct words
-	pending string   // the word in the current row, if any
+	count int
+	first []string // the first few distinct words
+	// pending is the word found in the current row, if any. It is counted once the row is accepted.
+	pending string
 }
 
 // ErrStrict is wrapped by errors about rows that would be accepted if the schema had Grow set. Only
@@ -107,8 +119,9 @@ func (g *Growth) commit() {
 	}
 }
 
-// endNulls clears the current row's pending missing-value words. If the counts argument is true, it
-// first adds them to each column's total.
+// endNulls is called at the end of a row. It clears the record of the row's words, such as None,
+// that were read as missing values. If its argument is true, it first adds those words to each
+// column's total.
 func (g *Growth) endNulls(counts bool) {
 	const shown = 5
 	for k := 0; g.nullInRow && k < len(g.nulls); k++ {
@@ -139,7 +152,9 @@ func (g *Growth) rollback() {
 			}
 			g.features = 0
 		}
-		spare := c.Categories[:len(s.was.Categories)] // keep the capacity for the next append
+		// Restore the column, but reuse the current slice of categories, so that the next append
+		// can use its spare capacity.
+		spare := c.Categories[:len(s.was.Categories)]
 		*c = s.was
 		c.Categories = spare
 	}
@@ -188,8 +203,8 @@ func wordIn(v any) (text string, ok bool) {
 	return text, text != ""
 }
 
-// index returns a map from the vocabulary of column k to the stored values. If the column uses case
-// folding, the map also contains the folded words.
+// index returns a map from each word in the vocabulary of column k to the number that represents it
+// in a row. If the column ignores case, the map also contains the case-folded words.
 func (g *Growth) index(k int) map[string]float64 {
 	if g.words[k] != nil {
 		return g.words[k]
@@ -197,7 +212,8 @@ func (g *Growth) index(k int) map[string]float64 {
 	c := &g.schema.Columns[k]
 	words := make(map[string]float64, len(c.Categories))
 	if schemas.Folds(g.schema, c) {
-		for i, word := range slices.Backward(c.Categories) { // on a collision, the first word wins
+		// Iterate backwards, so that the first category wins if several differ only in case.
+		for i, word := range slices.Backward(c.Categories) {
 			words[schemas.Folded(word)] = float64(i)
 		}
 	}
@@ -208,7 +224,8 @@ func (g *Growth) index(k int) map[string]float64 {
 	return words
 }
 
-// valueOf returns the stored value of entry i of a column's vocabulary.
+// valueOf returns the number that represents the i-th word of a column's vocabulary in a row.
+// Categories are numbered from 0, and ids from 1.
 func valueOf(c *schemas.Column, i int) float64 {
 	if c.Kind == schemas.ID {
 		i++
@@ -216,8 +233,9 @@ func valueOf(c *schemas.Column, i int) float64 {
 	return float64(i)
 }
 
-// word returns the stored value of a trimmed text in a column that has a vocabulary. It adds the
-// text to the vocabulary if possible.
+// word returns the number that represents a category or id in column k, which must have a
+// vocabulary. The text must already be trimmed. An unknown text is added to the vocabulary if
+// possible.
 func (g *Growth) word(k int, text string) (float64, error) {
 	const short = 8 // up to this length, a linear search is faster than a map
 	if schemas.IsPlaceholder(text) {
@@ -233,7 +251,9 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	if x, known := words[text]; known {
 		return x, nil
 	}
-	if !utf8.ValidString(text) { // may match a known word in Windows-1252, but is never added
+	// Text that is not valid UTF-8 is never added to the vocabulary. It may still match a known
+	// word when it is decoded as Windows-1252.
+	if !utf8.ValidString(text) {
 		var into [1]float64
 		err := schemas.FromText(c, text, into[:])
 		return into[0], withoutPlaceholders(c, text, err)
@@ -269,8 +289,9 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		schemas.Quoted(text), len(schemas.WithoutPlaceholders(c.Categories)))
 }
 
-// withoutPlaceholders rewrites a column's error about the value v, so that the message ignores the
-// placeholders that stand in for removed categories.
+// withoutPlaceholders rewrites the error for a value v that column c rejected. The column may
+// contain placeholders for removed categories, which users must not see. The new error is produced
+// from a copy of the column without the placeholders.
 func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	if err == nil || !slices.ContainsFunc(c.Categories, schemas.IsPlaceholder) {
 		return err
@@ -280,14 +301,17 @@ func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	return cmp.Or(schemas.FromJSON(&shown, v, make([]float64, 1)), err)
 }
 
-// checkNoOutcome checks a label value that usually means missing, such as None, and is not among
-// the label's categories. It returns an error if the word could also be a class name. A wrong guess
-// would either drop the class or train on rows whose outcome is not known yet.
+// checkNoOutcome decides whether a word such as None, which is not among the label's categories,
+// can be read as a missing label. It returns an error if the word could also be the name of a new
+// class. A wrong guess would either drop the class or train on rows whose outcome is not known yet.
 func checkNoOutcome(label *schemas.Column, word string) error {
 	switch strings.ToUpper(word) {
-	case "NULL", `\N`, "NAN", "#N/A": // only software writes these words
+	// Only software writes these words, so they always mean a missing label.
+	case "NULL", `\N`, "NAN", "#N/A":
 		return nil
-	case "NA", "N/A": // not a class if all classes are numbers, as in schema inference
+	// These words mean a missing label if all existing classes are numbers. Schema inference uses
+	// the same rule.
+	case "NA", "N/A":
 		if !slices.ContainsFunc(label.Categories, isNoNumber) {
 			return nil
 		}
@@ -325,7 +349,8 @@ func (g *Growth) capacity(c *schemas.Column) int {
 	return min(room, schemas.MaxFeatures-g.features)
 }
 
-// add appends a word to the vocabulary of column k and returns its stored value.
+// add appends a word to the vocabulary of column k, and returns the number that represents the word
+// in a row.
 func (g *Growth) add(k int, word string) float64 {
 	c := g.edit(k)
 	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
@@ -343,8 +368,9 @@ func (g *Growth) add(k int, word string) float64 {
 	return x
 }
 
-// raiseHistories raises Max of every sequence (history) column that refers to the given column, so
-// that the sequences can hold all of its ids.
+// raiseHistories is called when a column's maximum id has grown. Some sequence columns hold a
+// history of that column's ids. raiseHistories raises their maximum too, so that they can hold the
+// new ids.
 func (g *Growth) raiseHistories(of *schemas.Column) {
 	for k := range g.schema.Columns {
 		if c := &g.schema.Columns[k]; c.Kind == schemas.Sequence && c.Of == of.Name &&
@@ -363,7 +389,9 @@ func (g *Growth) widen(k int, v any, into []float64) bool {
 		return false
 	case g.schema.Image != nil && schemas.FillsPixel(g.schema, k):
 		return false
-	case c.Kind == schemas.Boolean: // the column may be a count that was only 0 or 1 so far
+	// A column that was taken for boolean may really be a count that was only 0 or 1 so far. If the
+	// column is optional, read larger integers as missing instead of rejecting the row.
+	case c.Kind == schemas.Boolean:
 		count := schemas.Column{Kind: schemas.ID, Min: 2, Max: schemas.MaxID, Required: true}
 		if !schemas.IsOptional(g.schema, &c) || schemas.FromJSON(&count, v, into) != nil {
 			return false
@@ -373,7 +401,8 @@ func (g *Growth) widen(k int, v any, into []float64) bool {
 	case c.Kind == schemas.Numeric && c.Key:
 		c.Min, c.Max = -1<<52, 1<<52
 	case c.Kind == schemas.Numeric:
-		c.Min, c.Max = -math.MaxFloat32/4, math.MaxFloat32/4 // model inputs are float32
+		// Allow any value that fits comfortably in float32, the type of the model's inputs.
+		c.Min, c.Max = -math.MaxFloat32/4, math.MaxFloat32/4
 	case c.Kind == schemas.ID:
 		c.Min, c.Max = min(c.Min, 1), schemas.MaxID
 	case c.Kind == schemas.Sequence:
@@ -400,17 +429,21 @@ func (g *Growth) cover(k int, values []float64) {
 			g.raiseHistories(c)
 		case x < c.Min && c.Kind == schemas.Numeric:
 			g.edit(k).Min, _ = schemas.PaddedRange(x, was.Max)
-			c.LongTail = c.LongTail && c.Min >= 0 // affects only the table's schema, not those of jobs
+			// LongTail applies log(1+x), so turn it off if the range now includes negative values.
+			// This changes only the table's schema, not the schemas of jobs.
+			c.LongTail = c.LongTail && c.Min >= 0
 		case x < c.Min && c.Kind == schemas.ID:
 			g.edit(k).Min = 1
 		}
 	}
 }
 
-// Rebase returns a new Growth (next) that starts from another schema (onto), for rows that g has
-// already read. Use it if some of those rows were dropped, or if the original schema has gained or
-// lost categories in the meantime. The returned adopt function converts one such row in place, and
-// extends the new Growth with the row's values.
+// Rebase transfers rows that g has already read to a different starting schema. Use it if some of
+// those rows were dropped, or if the original schema has gained or lost categories in the meantime.
+//
+// It returns a new Growth that starts from the given schema, and a function to call for each row
+// that is kept. That function converts the row in place, and extends the new Growth with the row's
+// values.
 func (g *Growth) Rebase(
 	onto *schemas.Schema,
 ) (next *Growth, adopt func(schemas.Row) error, err error) {
@@ -432,9 +465,10 @@ func (g *Growth) Rebase(
 	}, nil
 }
 
-// Outdated compares the original schema with a newer version of it (later). It reports whether one
-// of the original categories has been removed and replaced by a placeholder. If so, the rows that
-// were read need Rebase even if they did not extend the schema.
+// Outdated compares the schema that g started from with a newer version of that schema. It reports
+// whether one of the original categories has since been removed and replaced by a placeholder. If
+// so, the rows that g has read must be converted with Rebase, even if they did not extend the
+// schema.
 func (g *Growth) Outdated(later *schemas.Schema) bool {
 	return later != g.from && g.from.Grow && !slices.EqualFunc(later.Columns, g.from.Columns,
 		func(c, was schemas.Column) bool {
@@ -443,8 +477,9 @@ func (g *Growth) Outdated(later *schemas.Schema) bool {
 		})
 }
 
-// extends reports whether column c could have developed from an earlier version (was) just by
-// adding and removing rows.
+// extends reports whether the first column could be a later version of the second. The only
+// differences allowed are those that result from adding rows to the table or removing rows from it,
+// such as new categories or a wider range.
 func extends(c, was schemas.Column) bool {
 	n := len(was.Categories)
 	if !c.Hashed && n <= len(c.Categories) && slices.EqualFunc(c.Categories[:n], was.Categories,
@@ -452,7 +487,9 @@ func extends(c, was schemas.Column) bool {
 		c.Categories, c.LongTail = was.Categories, was.LongTail
 		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)
 	}
-	c.Zone = was.Zone // a table takes its time zone from its first rows
+	// Ignore a difference in the time zone, because a table's zone is set when its first rows are
+	// imported.
+	c.Zone = was.Zone
 	return reflect.DeepEqual(c, was)
 }
 
@@ -471,18 +508,23 @@ func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error
 	}
 	of := &from.Columns[k]
 	for i, x := range values {
-		if at := x - valueOf(of, 0); at >= 0 && err == nil { // the value is not missing
+		// Convert only values that refer to a word of the vocabulary. Missing values stay as they
+		// are.
+		if at := x - valueOf(of, 0); at >= 0 && err == nil {
 			values[i], err = g.word(k, of.Categories[int(at)])
 		}
 	}
 	if c.Kind == schemas.Sequence && slices.ContainsFunc(values, math.IsNaN) {
-		clear(values) // the history is rebuilt from the rows
+		// An id in the sequence has become a missing value. Clear the sequence, which is later
+		// rebuilt from the table's rows.
+		clear(values)
 	}
 	return err
 }
 
-// strictError takes an error about value v of column k. If the schema would accept v with Grow set,
-// it marks the error with MarkStrict. Otherwise it returns the error unchanged.
+// strictError takes the error for a value v that column k rejected. If the schema would have
+// accepted v with Grow set, the returned error also matches ErrStrict. Otherwise the error is
+// returned unchanged.
 func (g *Growth) strictError(k int, v any, err error) error {
 	if g == nil || g.schema.Grow || err == nil {
 		return err

@@ -23,14 +23,17 @@ func SetAbsent(g *Growth, columns []int) { g.absent = columns }
 // Lists reports whether column k has a vocabulary that may grow.
 func Lists(g *Growth, k int) bool { return g.lists(k) }
 
-// ReadWord returns the stored value of a trimmed text in column k, for which Lists must be true.
+// ReadWord returns the number that represents a category or id in column k, and adds an unknown
+// text to the vocabulary if possible. The text must already be trimmed, and the column must have a
+// vocabulary that may grow (see Lists).
 func ReadWord(g *Growth, k int, text string) (float64, error) { return g.word(k, text) }
 
 // ReadValue parses a string or JSON value for column k and stores the result in the into slice.
 func ReadValue(g *Growth, k int, v any, into []float64) error { return g.read(k, v, into) }
 
-// ReadStrict is like ReadValue for a schema without Grow. Its error wraps ErrStrict if a growing
-// schema would accept the value. g may be nil.
+// ReadStrict parses a string or JSON value for column k of a schema that may not grow, and stores
+// the result in the given slice. Its error wraps ErrStrict if the schema would accept the value
+// with Grow set. g may be nil.
 func ReadStrict(g *Growth, s *schemas.Schema, k int, v any, into []float64) error {
 	c := &s.Columns[k]
 	return g.strictError(k, v, withoutPlaceholders(c, v, schemas.FromJSON(c, v, into)))

@@ -25,8 +25,11 @@ type GrownColumn struct {
 	Was   []float64 `json:"was,omitempty"`
 	Range []float64 `json:"range,omitempty"`
 
-	Unknown int    `json:"unknown,omitempty"` // number of values that were read as missing instead
-	Why     string `json:"why,omitempty"`     // why those values were not added
+	// Unknown is the number of values that could not be added to the schema and were read as
+	// missing instead.
+	Unknown int `json:"unknown,omitempty"`
+	// Why is the reason why the values counted in Unknown could not be added.
+	Why string `json:"why,omitempty"`
 }
 
 // Grown returns the growth so far, or nil if there is nothing to report.

@@ -13,7 +13,9 @@ func lineReader(m image.Image) func(y int, rgb []byte) {
 		return samples(m.Pix, m.Stride, 1, 0)
 	case *image.Gray16:
 		return samples(m.Pix, m.Stride, 2, 0)
-	case *image.RGBA: // the decoders use this type only for opaque images
+	// RGBA has premultiplied alpha, but its bytes can be copied directly, because the decoders use
+	// this type only for opaque images.
+	case *image.RGBA:
 		return samples(m.Pix, m.Stride, 4, 1)
 	case *image.NRGBA:
 		return samples(m.Pix, m.Stride, 4, 1)
@@ -37,7 +39,8 @@ func lineReader(m image.Image) func(y int, rgb []byte) {
 			}
 		}
 	}
-	return func(y int, rgb []byte) { // paletted image
+	// The remaining case is a paletted image, whose pixels are converted one by one.
+	return func(y int, rgb []byte) {
 		for x := range len(rgb) / 3 {
 			c := m.At(x, y)
 			if plain, ok := c.(color.NRGBA); ok {

@@ -65,14 +65,16 @@ func orientationIn(tiff []byte) int {
 // firstTransposed is the lowest EXIF orientation in which rows and columns are swapped.
 const firstTransposed = 5
 
-// upright rotates and mirrors stored pixels according to their EXIF orientation. The to argument is
-// the size of the result.
+// upright rotates and mirrors an image's pixels as its EXIF orientation specifies. The given size
+// is that of the result, after any rotation.
 func upright(stored []byte, to Size, orientation int) []byte {
 	if orientation <= 1 {
 		return stored
 	}
 	c := to.Channels
-	right, down, first := c, to.Width*c, 0 // input strides, and offset of the top left pixel
+	// These are byte offsets in the input. Adding right or down moves one pixel in that direction
+	// in the output, and first locates the output's top left pixel.
+	right, down, first := c, to.Width*c, 0
 	if orientation >= firstTransposed {
 		right, down = to.Height*c, c
 	}

@@ -131,7 +131,9 @@ func (f *File) damaged(err error) error {
 
 // Memory returns an upper bound on the bytes that Decode allocates.
 func (f *File) Memory(to Size) int64 {
-	const block, tables = 32, 1 << 20 // JPEG rounds width and height up to whole blocks
+	// JPEG rounds the width and height up to whole blocks, so add one block to each. The tables
+	// constant is a fixed allowance in bytes.
+	const block, tables = 32, 1 << 20
 	w, h := int64(f.config.Width+block), int64(f.config.Height+block)
 	narrowed := h * int64(max(to.Width, to.Height)*to.Channels)
 	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Values()) + 64*(w+h) + tables
