@@ -86,7 +86,8 @@ type SchemaSource struct {
 	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
 	// Owner is the name of the column that identifies each row's customer. It may also be NoOwner,
-	// or empty to detect the column. Only DraftShared uses it.
+	// or empty to detect the column. DraftShared uses it to infer a schema, and a user's own
+	// schema must agree with it.
 	Owner string
 	// Period optionally names a column that identifies a span of time, such as the year. An
 	// inferred schema ignores this column unless its values are times.
