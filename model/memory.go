@@ -9,9 +9,9 @@ import (
 
 // Memory is an estimate of the memory, in bytes, that a model needs for prediction.
 type Memory struct {
-	Model     int64 // parameters, schema and statistics
-	Predictor int64 // rearranged copies of weights in each Predictor
-	Workspace int64 // buffers for each concurrent prediction
+	Model     int64 // bytes for the parameters, the schema and the column statistics
+	Predictor int64 // bytes for each Predictor's rearranged copies of the weights
+	Workspace int64 // bytes for the buffers of each concurrent prediction
 }
 
 // headerExpansion is the ratio of the in-memory size of the schema and statistics to their size in
@@ -70,5 +70,7 @@ func externalMemory(m *Model, f *safetensors.File) (need Memory, err error) {
 	if n, err := (trainerFormat{m}).compile(e.Layers); err == nil {
 		return n.memory(false), nil
 	}
-	return Memory{Model: body, Predictor: 2 * body}, nil // a guess: the ONNX graph is not parsed
+	// The model's ONNX graph is not parsed here, so the predictor's memory is only a guess, based
+	// on the file size.
+	return Memory{Model: body, Predictor: 2 * body}, nil
 }

@@ -47,7 +47,8 @@ type fileSpec struct {
 
 func newFileSpec(s Spec) fileSpec {
 	if hidden, ok := nn.Spec(s).Hidden(); ok && CheckMLP(s.Input[0], hidden) == nil {
-		// fileSpec.compile rejects the short form if it exceeds CheckMLP's limits.
+		// Store only the layer widths. This is done only for a network within CheckMLP's limits,
+		// because the decoder rejects larger networks in this short form.
 		return fileSpec{Inputs: s.Input[0], Hidden: hidden}
 	}
 	return fileSpec{Input: s.Input, Layers: s.Layers, Loss: s.Loss}

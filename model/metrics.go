@@ -35,7 +35,8 @@ func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
 	return Measure(logits, classes, y)
 }
 
-// Measure is like EvaluateClasses but takes logits that were already computed.
+// Measure evaluates precomputed logits against the labels y. classes is the number of logits per
+// example.
 func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	return eval.Measure(logits, classes, y)
 }

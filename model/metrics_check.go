@@ -39,8 +39,8 @@ func checkOutputs(outputs []float32, classes int, targets []float32) error {
 	return nil
 }
 
-// checkBinary is like checkOutputs for the scores of a binary classifier. It also requires that
-// both classes occur.
+// checkBinary returns an error if a binary classifier's scores or targets are invalid, if their
+// lengths differ, or if only one class occurs.
 func checkBinary(scores, targets []float32) error {
 	if err := checkOutputs(scores, 1, targets); err != nil {
 		return err

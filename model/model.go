@@ -28,17 +28,17 @@ import (
 // and Quantised (int8) is set. A model whose data has no schema, such as raw images, characters or
 // histories, has only a Network and parameters.
 type Model struct {
-	Name string // name under which the model is released; valid UTF-8
+	Name string // name under which the model is released; must be valid UTF-8
 	// Variant is float32 or student if Params is set, and int8, pruned-int8 or student-int8 if
 	// Quantised is set.
 	Variant    string
-	Network    *Network            // the architecture; its input is the schema's features
+	Network    *Network            // the architecture, which takes the schema's features as input
 	Schema     *schemas.Schema     // describes the input rows
-	Statistics *schemas.Statistics // standardises the features of Schema
-	Params     []float32           // Network.Size() finite values
-	Quantised  []Int8Tensor        // one for each of Network.Tensors()
-	// Unseen is the policy for values that are not in the schema. UnseenRefuse rejects the row; an
-	// empty string predicts anyway.
+	Statistics *schemas.Statistics // column statistics, used to standardise the features
+	Params     []float32           // float32 parameters; must be Network.Size() finite values
+	Quantised  []Int8Tensor        // int8 parameters, with one element for each of Network.Tensors()
+	// Unseen determines what happens to a row with an unknown category or an out-of-range number.
+	// If it is UnseenRefuse, the row is rejected. If it is empty, the row still gets a prediction.
 	Unseen string
 	Thresholds
 	External *External // nil unless another program trains the model
@@ -47,8 +47,12 @@ type Model struct {
 // Thresholds holds the decision thresholds that are applied to predicted probabilities. Each is a
 // probability from 0 to 1; 0 disables it.
 type Thresholds struct {
-	Alert  float64 `json:"alert,omitempty"`  // boolean label: alert at or above this probability
-	Unsure float64 `json:"unsure,omitempty"` // category label: abstain below this probability
+	// Alert applies to a boolean label. A prediction's "alert" output is true if its probability is
+	// at least Alert.
+	Alert float64 `json:"alert,omitempty"`
+	// Unsure applies to a category label. The model predicts no class if the most likely class has
+	// a probability below Unsure.
+	Unsure float64 `json:"unsure,omitempty"`
 }
 
 // Check returns an error if a threshold is not between 0 and 1.
@@ -136,7 +140,8 @@ func Variants() []string {
 	return []string{VariantFloat32, VariantInt8, VariantPrunedInt8, VariantStudent, VariantStudentInt8}
 }
 
-// checkVariant returns an error if the variant does not match the kind of parameters.
+// checkVariant returns an error if the variant's name does not match the type of the parameters
+// (float32, or int8 if quantised is true).
 func checkVariant(name string, quantised bool) error {
 	want := slices.DeleteFunc(Variants(),
 		func(v string) bool { return strings.HasSuffix(v, VariantInt8) != quantised })

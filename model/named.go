@@ -60,17 +60,20 @@ func RecommendLSTM(steps, users, items, dim, units, predictions int) Spec {
 }
 
 // Factorisation returns a matrix factorisation model with biases, which scores items for a user. An
-// example consists of a user and the items to score. For the losses bpr and sampled-softmax, the
-// first item is the one that the user chose, and the others are random negative samples.
+// example consists of a user and the items to score. With the ranking losses "bpr" and
+// "sampled-softmax", the first item is the one that the user chose. The remaining items are random
+// negative samples.
 func Factorisation(users, items, factors, scored int, loss string) Spec {
 	return Spec(catalogue.Factorisation(users, items, factors, scored, loss))
 }
 
-// CheckMLP returns an error if the layer widths exceed the limits for a job. The limits must never
-// change, because replaying existing logs must give the same decisions.
+// CheckMLP returns an error if a multilayer perceptron with these layer widths is too large for a
+// job. The limits must never change, because a coordinator that replays its log must accept the
+// same jobs as before.
 func CheckMLP(inputs int, hidden []int) error { return nn.CheckMLP(inputs, hidden) }
 
-// CheckMLPBatch returns an error if a batch is too large for widths that CheckMLP has accepted.
+// CheckMLPBatch returns an error if a batch with this many rows is too large for a multilayer
+// perceptron. The layer widths must already have passed CheckMLP.
 func CheckMLPBatch(inputs int, hidden []int, rows int) error {
 	return nn.CheckMLPBatch(inputs, hidden, rows)
 }

@@ -17,8 +17,8 @@ import (
 // be shared.
 type Network struct {
 	compiled *families.Compiled
-	trained  *Network // see Trained
-	frozen   int      // see Frozen
+	trained  *Network // the part that is trained by gradient descent, or nil
+	frozen   int      // number of parameters in frozen layers
 }
 
 func newNetwork(c *families.Compiled) *Network {
@@ -138,8 +138,8 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 }
 
 // Trained returns the part of the network that is trained by gradient descent. Its parameters come
-// first in the flat slice. Trained returns nil if there is no such part, as in a model that has
-// only counts.
+// first in the flat slice. Trained returns nil if there is no such part, as in a recommender that
+// only counts which items occur together.
 func (n *Network) Trained() *Network { return n.trained }
 
 // Finite reports whether every value is a finite number.

@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// EncodeNetwork encodes an architecture and its parameters as a safetensors file, like Model.Encode
-// for a model without a schema. The encoding is deterministic. It returns an error if a parameter
-// is not finite.
+// EncodeNetwork encodes an architecture and its parameters as a safetensors file. The file has the
+// same format as Model.Encode writes for a model without a schema. The encoding is deterministic.
+// It returns an error if a parameter is not finite.
 func EncodeNetwork(network *Network, params []float32) ([]byte, error) {
 	return (&Model{Network: network, Params: params}).Encode()
 }

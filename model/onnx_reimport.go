@@ -16,10 +16,10 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// reimportExported imports a graph that Model.ONNX wrote, as a float32 model. The architecture
-// comes from the metadata, and the parameters come from the graph, where they may have been
-// modified. Any other modification is an error, because the metadata would no longer describe the
-// graph.
+// reimportExported reads an ONNX graph that choir exported earlier, and returns it as a float32
+// model. The architecture comes from the graph's metadata. The parameters come from the graph
+// itself, so the user may have changed the weights. Any other change is an error, because the
+// metadata would no longer describe the graph.
 func (from ONNXSource) reimportExported(g *onnxfile.Graph) (*Model, error) {
 	m, err := modelFromFile(g.Metadata[onnx.Description])
 	if err != nil {
@@ -31,7 +31,8 @@ func (from ONNXSource) reimportExported(g *onnxfile.Graph) (*Model, error) {
 	}
 	m.Variant = VariantFloat32
 	if m.Network.checkSupports(trainerFormatNeeds) == nil && m.Schema != nil {
-		// An external trainer's graph is imported as is; its inputs are the job's features.
+		// This model was trained by an external trainer, and its graph takes the job's features as
+		// input. Import the graph as it is, without comparing it to a new export.
 		m.Network, m.Params, err = trainerFormat{m}.importGraph(g)
 		return m, err
 	}
@@ -45,7 +46,8 @@ func (from ONNXSource) reimportExported(g *onnxfile.Graph) (*Model, error) {
 	return m, nil
 }
 
-// checkExport exports the model again and returns an error if the result differs from g.
+// checkExport detects changes to the ONNX graph g other than to its weights. It exports the model
+// again, and returns an error if the result differs from g.
 func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	rounded := func(name string) bool {
 		t := g.Constants[strings.TrimSuffix(name, onnx.Scales)]
@@ -68,7 +70,8 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(want.Constants)) {
 		a, b := g.Constants[name], want.Constants[name]
-		// Quantising again may give different scales, so their values are not compared.
+		// For int8 weights and their scales, compare only the type and shape. The weights have just
+		// been quantised a second time, which may give different scales.
 		if a == nil || a.Type != b.Type || !slices.Equal(a.Shape, b.Shape) ||
 			!rounded(name) && !(slices.Equal(a.Ints, b.Ints) &&
 				slices.EqualFunc(a.Floats, b.Floats, almostEqual)) {
@@ -78,7 +81,7 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	return sameOperators(g, want)
 }
 
-// optionsOf infers the options that were used to export the model as g.
+// optionsOf infers from the inputs of the ONNX graph g which options it was exported with.
 func (m Model) optionsOf(g *onnxfile.Graph) ONNXOptions {
 	floatForBoolean := func(c schemas.Column) bool {
 		return c.Kind == schemas.Boolean && slices.ContainsFunc(g.Inputs, func(in onnxfile.Value) bool {

@@ -41,7 +41,9 @@ func (s Spec) Half() Spec { return Spec(catalogue.Half(nn.Spec(s))) }
 // and from. An example entry is "dense (units, activation)".
 func Kinds() []string {
 	kinds := families.Kinds()
-	delete(kinds, ExternalName) // users cannot list external models or trees as layers
+	// Omit external models and trees, because users cannot write them in an architecture's list of
+	// layers.
+	delete(kinds, ExternalName)
 	delete(kinds, TreesName)
 	names := slices.Sorted(maps.Keys(kinds))
 	for i, name := range names {

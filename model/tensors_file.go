@@ -12,8 +12,10 @@ import (
 // ReadTensors reads the network's parameters from a safetensors file written by another program,
 // such as save_file in safetensors.torch. The file must contain exactly the network's tensors, as
 // float32 with the output axis first. The tensors must have the same names as in choir's files, or
-// shapes that identify them uniquely. Convolution weights are assumed to be in PyTorch's layout,
-// unless the file has choir's metadata or their shapes fit only choir's layout.
+// shapes that identify them uniquely.
+//
+// Convolution weights are assumed to be in PyTorch's layout. They are read in choir's layout only
+// if the file has choir's metadata, or if their shapes do not fit PyTorch's layout.
 func (n *Network) ReadTensors(file []byte) ([]float32, error) {
 	f, err := safetensors.Read(file)
 	if err != nil {

@@ -65,12 +65,16 @@ var (
 // steps. It is not safe for concurrent use: run one Trainer per goroutine, and one goroutine per
 // core.
 type Trainer struct {
-	network   *Network
-	tally     family.Tally // learns from summed counts; nil if the model uses only gradients
-	gradients *nn.Trainer  // nil if the model uses no gradients
-	cache     family.Cache // reused while the examples' hash equals the digest field
-	digest    uint64
-	seed      maphash.Seed
+	network *Network
+	// tally trains the part of the model that learns from summed counts or histograms, such as
+	// trees. It is nil if the model learns only by gradient descent.
+	tally     family.Tally
+	gradients *nn.Trainer // nil if no part of the model is trained by gradient descent
+	// cache holds data derived from the training examples, for reuse in later boosting rounds.
+	// Train clears it if the hash of the examples differs from digest.
+	cache  family.Cache
+	digest uint64
+	seed   maphash.Seed
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -96,8 +100,9 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 // becomes NaN or infinite. If ctx is cancelled, Train stops before the next step and returns ctx's
 // error.
 //
-// A counts layer is replaced by the counts of these examples. Trees run one boosting round per
-// epoch and report no loss. See Private for the differences in private training.
+// A layer that counts which items occur together is recomputed from these examples, and its earlier
+// counts are discarded. Trees run one boosting round per epoch and report no loss. See Private for
+// the differences in private training.
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
@@ -131,8 +136,9 @@ func (t *Trainer) TrainFrom(
 		func() ([]int32, error) { return t.tally.ContributeFrom(params, from, &t.cache) }, train)
 }
 
-// trainsInRounds reports whether each epoch of training is one round that computes and applies a
-// tally (a vector of summed counts or histograms). Trees are trained in this way.
+// trainsInRounds reports whether the model learns in several rounds without gradient descent, as
+// boosted trees do. Each such round sums counts or histograms over the examples, and updates the
+// model from the sums.
 func (t *Trainer) trainsInRounds() bool {
 	return t.gradients == nil && t.network.compiled.Part.Rounds != 1
 }
@@ -162,7 +168,8 @@ func (t *Trainer) trainWithTally(
 	return done, err
 }
 
-// runTallyRounds computes and applies the tally once per epoch.
+// runTallyRounds trains a model such as boosted trees, with one round per epoch. Each round sums
+// counts or histograms over the examples, and updates params from the sums.
 func (t *Trainer) runTallyRounds(
 	ctx context.Context, params []float32, cfg TrainConfig, contribute func() ([]int32, error),
 ) (done Training, err error) {
@@ -212,8 +219,8 @@ func (t *Trainer) Touched() []Range {
 	return t.gradients.Touched()
 }
 
-// Reset undoes the last call to Train by copying the touched ranges from global to params. params
-// must have been equal to global before that call.
+// Reset undoes the last call to Train by copying the parameters that it may have changed (see
+// Touched) from global back to params. params must have been equal to global before that call.
 func (t *Trainer) Reset(params, global []float32) {
 	if t.gradients != nil {
 		t.gradients.Reset(params, global)
@@ -232,7 +239,8 @@ func (n *Network) CheckBatch(rows int) error {
 // which requires one output per class.
 func (n *Network) CheckLogitAdjustment() error { return n.compiled.Spec.CheckLogitAdjustment() }
 
-// CheckNegatives returns an error if the network cannot train with TrainConfig.Negatives.
+// CheckNegatives returns an error if the network does not support negative sampling
+// (TrainConfig.Negatives).
 func (n *Network) CheckNegatives() error {
 	if n.compiled.Net == nil || n.trained != n {
 		return nn.ErrNegatives
@@ -254,10 +262,13 @@ func Proximal(global []float32, mu float64) func(at int, params, grad []float32)
 	return nn.Proximal(global, mu)
 }
 
-// DrawNegatives fills the columns after each example's chosen item with other items, sampled
-// uniformly. The losses bpr and sampled-softmax rank the chosen item above these negatives. width
-// is the number of columns, chosen is the column of the chosen item, and items is the total number
-// of items, at least two. Call it before each epoch, from TrainConfig.Redraw.
+// DrawNegatives samples negative items for a recommender's training examples. Each example in x has
+// width columns, and x[chosen] within it is the item that the user chose. DrawNegatives fills the
+// later columns with other items, sampled uniformly. The losses "bpr" and "sampled-softmax" rank
+// the chosen item above these negatives.
+//
+// items is the total number of items, and must be at least two. Call DrawNegatives before each
+// epoch, from TrainConfig.Redraw.
 func DrawNegatives(x []float32, width, chosen, items int, rng *rand.Rand) {
 	nn.DrawNegatives(x, width, chosen, items, rng)
 }

@@ -11,15 +11,16 @@ import (
 // TreesName is the architecture name of gradient-boosted trees; see docs/reference/trees.md.
 const TreesName = families.TreesKind
 
-// familyLayer returns the single layer that the architecture's name and tree settings describe. It
-// is meaningful only if the name is that of a model family, such as trees.
+// familyLayer converts the architecture's name and tree settings to a single layer. The result is
+// meaningful only for a model that is represented as one layer, such as "trees".
 func (a Architecture) familyLayer() LayerSpec {
 	return LayerSpec{Kind: a.Name, Trees: a.Trees, Depth: a.Depth, Bins: a.Bins, Rate: a.Rate,
 		LeafRows: a.LeafRows}
 }
 
-// withTrees expands an architecture whose name is "trees" into the corresponding layer for a
-// schema. It leaves an invalid architecture unchanged, so that checkTrees reports the error.
+// withTrees replaces the architecture name "trees" and its settings with an explicit layer that
+// fits the schema. It returns any other architecture unchanged. It does the same if the tree
+// settings are invalid, and checkTrees then reports the error.
 func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	if a.Name != TreesName || a.Layers != nil || a.Hidden != nil || s == nil || s.Bins() == nil ||
 		families.CheckTrees(a.familyLayer()) != nil {
@@ -31,8 +32,9 @@ func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	return a
 }
 
-// checkTrees returns an error if the architecture is still named "trees" or still has a tree
-// setting. Either means that withTrees could not expand the architecture.
+// checkTrees reports why withTrees could not convert the architecture to a layer. A successful
+// conversion clears the name "trees" and all tree settings, so it is an error if any of them
+// remains.
 func (a Architecture) checkTrees() error {
 	switch {
 	case a.Name != TreesName && (a.Trees != 0 || a.Depth != 0 || a.Bins != 0 || a.Rate != 0):

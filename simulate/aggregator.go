@@ -19,15 +19,16 @@ import (
 type aggregator interface {
 	// needsAllUpdates reports whether add needs all updates of a round at once.
 	needsAllUpdates() bool
-	// add returns the sum of a round's updates and their total size in bytes. It may consume the
-	// updates, and may choose the step sizes of the next round's quantisation grid. The error may
-	// be secagg.ErrWrapped.
+	// add returns the sum of a round's updates and their total size in bytes. The caller must not
+	// use the updates afterwards. add may also set the step sizes of the next round's quantisation
+	// grid in m. It returns secagg.ErrWrapped if a masked sum overflows.
 	add(m *mathRound) (sum *fedavg.Sum, sent int64, err error)
-	// dropoutStep returns the protocol step at which a node drops out of a round, or "" if the node
-	// drops out at the start.
+	// dropoutStep is called for a node that drops out of a round. It returns the step of the secure
+	// aggregation protocol at which that happens, or "" if the node drops out at the start.
 	dropoutStep(seed uint64, name string) (step string)
-	// resolveGroups decides which of the updates that arrive on time are included in the sum.
-	// Samplers call it concurrently.
+	// resolveGroups decides which of a round's on-time updates are included in the sum. With secure
+	// aggregation, an update is lost if too few members of its group remain. It must be safe for
+	// concurrent use.
 	resolveGroups(m *participation) error
 	// roundRequirements returns the minimum cohort size and the number of attempts per round. They
 	// apply when the experiment runs real coordinators and nodes (fidelity: system).
@@ -96,7 +97,8 @@ const allNodes = ^secagg.Set(0)
 func (*secureAggregator) needsAllUpdates() bool { return true }
 
 func (c *secureAggregator) updateBytes() int64 {
-	// Estimate from round 2, because round 1 may send counts instead of parameter deltas.
+	// Use the size of an update in round 2. Round 1 is not typical, because some models send counts
+	// in it instead of parameter changes.
 	return updatecodec.Training(c.algorithm, 2).TypicalBytes()
 }
 
@@ -107,14 +109,17 @@ func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure
 	var members []secagg.Member
 	for i, u := range m.updates {
 		own := r
-		if !c.exp.Privacy.Protects() { // in a private job, the weight is a noised count
+		// Without differential privacy, the update's weight is its number of rows, rounded up. In a
+		// private job, the weight is already a count with noise added.
+		if !c.exp.Privacy.Protects() {
 			own = r.SetCoarseWeight(u.Update)
 		}
 		h, err := own.NewPending(u.Update, c.nodeSeed(m.number, u.Node))
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
 		}
-		held[u.Node], m.updates[i].Update = h, nil // h holds a copy of the update
+		// h holds a copy of the update, so the original can be freed.
+		held[u.Node], m.updates[i].Update = h, nil
 		members = append(members, secagg.Member{Name: u.Node, Weight: h.Weight()})
 	}
 	roster, err := c.formGroups(m.number, members)
@@ -141,7 +146,9 @@ func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure
 		if err == nil {
 			m.nextSteps, err = r.NextSteps(m.nextSteps, sum, weights), all.Merge(sum)
 		}
-		failure = cmp.Or(failure, err) // continue, to count the bytes that the other groups sent
+		// Remember the first error but continue, so that the bytes sent by the remaining groups are
+		// still counted.
+		failure = cmp.Or(failure, err)
 	}
 	return all, sent, failure
 }

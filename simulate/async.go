@@ -19,43 +19,48 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// asyncEngine runs an asynchronous strategy on the virtual clock. The cohort size is the number of
-// nodes that train concurrently. Each node starts from the latest model, and the server processes
-// updates in order of arrival.
+// asyncEngine simulates an asynchronous strategy, such as FedBuff, in simulated time. The cohort
+// size is the number of nodes that train concurrently. Each node starts from the latest global
+// model, and updates are aggregated in order of arrival.
 //
-// An update depends only on events before its node started. Workers can therefore train several
-// nodes ahead of the clock, and the resulting models do not depend on the number of workers.
+// An update depends only on events before its node started training. Worker goroutines can
+// therefore compute updates before their simulated arrival time, and the resulting models do not
+// depend on the number of workers.
 type asyncEngine struct {
 	trial     *trial
 	strategy  fedavg.Asynchronous
 	workers   []*worker
 	clock     float64
 	global    []float32
-	state     [][]float32 // server state
-	version   int         // number of server steps so far
-	running   taskQueue   // nodes that are training, and scheduled wake-ups
+	state     [][]float32 // state that the strategy keeps between updates of the global model
+	version   int         // number of times that the global model has been updated
+	running   taskQueue   // unfinished trainings and scheduled searches for available nodes
 	busy      []bool      // whether each node is training, by node index
-	started   uint64      // number of tasks started so far
+	started   uint64      // number of local trainings started so far
 	lastStart float64     // clock time at which the last node started
 	buffer    *fedavg.Sum
-	// arrived holds updates that are added to the buffer together, because an attack or a robust
-	// rule needs to see all of them.
+	// arrived holds updates that have been received but not yet added to the sum in buffer. If an
+	// attack or a robust aggregation rule is in use, they wait here until there are enough to
+	// update the global model, because both need to see all of these updates together.
 	arrived        []*asyncTask
-	pendingSummary roundSummary // totals since the last server step
+	pendingSummary roundSummary // statistics collected since the global model was last updated
 }
 
 // asyncTask is one local training on a node, from its start until its update arrives.
 type asyncTask struct {
 	participant
-	number      uint64 // sequence number, in order of start time
-	outcome     nodeOutcome
-	wakeUp      bool // true if the task only triggers a new search for available nodes
+	number  uint64 // sequence number, in order of start time
+	outcome nodeOutcome
+	// wakeUp is true if this task is only a timer, with no training. When it expires, the engine
+	// searches again for available nodes.
+	wakeUp      bool
 	model       []float32
 	version     int // version of the model that the node started from
 	arrivalTime float64
 	update      *fedavg.Update // nil before training, and if training failed
-	// state is the trainer's state after training. It is saved only when the update arrives,
-	// because a resumed run trains the unfinished tasks again.
+	// state is the state that the node's trainer returned after this training. It replaces the
+	// node's stored state only when the update arrives. Storing it earlier would be wrong, because
+	// a resumed run repeats all trainings whose updates had not arrived.
 	state     []byte
 	err       error // training error; reported at the update's arrival time
 	saturated int   // number of update coordinates outside the quantisation range
@@ -126,7 +131,8 @@ func (s *FleetSettings) lateShare() float64 {
 	return s.Stragglers
 }
 
-// runAsync runs the trial with an asynchronous strategy. A server step counts as a round.
+// runAsync runs the experiment with an asynchronous strategy. Each update of the global model
+// counts as one round.
 func (t *trial) runAsync(ctx context.Context, strategy fedavg.Asynchronous) error {
 	e, err := newSyncEngine(t)
 	if err != nil {
@@ -289,13 +295,15 @@ func (a *asyncEngine) nextArrival(ctx context.Context) error {
 	return a.receive(f)
 }
 
-// needsTraining reports whether a worker still has to train the node.
+// needsTraining reports whether the task's update still has to be computed. It is false for a
+// timer, and for a node that drops out or is late.
 func (f *asyncTask) needsTraining() bool {
 	return f.outcome == outcomeOnTime && !f.wakeUp && f.update == nil && f.err == nil
 }
 
-// tasksPerWorker is the number of nodes that each worker trains before the clock advances. With
-// several tasks per worker, a slow node does not leave the other workers idle.
+// tasksPerWorker is the number of nodes that each worker goroutine trains, on average, before
+// simulated time advances. With several nodes per worker, one slow training does not leave the
+// other workers idle.
 const tasksPerWorker = 4
 
 // trainNext uses all workers to train the nodes whose updates arrive next.

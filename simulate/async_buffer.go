@@ -23,7 +23,8 @@ import (
 // Byzantine nodes see and send deltas without the staleness discount. The server applies the
 // discount according to the age of the model that it gave to the sender.
 
-// receive accepts a node's update, and performs a server step when the buffer is full.
+// receive accepts a node's update. Once enough updates have been buffered, it applies them to the
+// global model.
 func (a *asyncEngine) receive(f *asyncTask) error {
 	t := a.trial
 	t.saturated.Add(int64(f.saturated))
@@ -45,9 +46,9 @@ func (a *asyncEngine) receive(f *asyncTask) error {
 	return err
 }
 
-// fillBuffer first lets the Byzantine nodes forge their updates. It then scales down each received
-// update according to its staleness, and adds it to the buffer. It returns the updates sorted by
-// node name. Updates from the same node stay in order of arrival.
+// fillBuffer adds the updates that have arrived to the sum in a.buffer. Before that, the Byzantine
+// nodes forge their updates, and each update is scaled down according to its staleness. It returns
+// the updates sorted by node name. Updates from the same node stay in order of arrival.
 func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	t := a.trial
 	slices.SortStableFunc(a.arrived,
@@ -78,8 +79,8 @@ func (a *asyncEngine) fillBuffer() (each []fedavg.Named, err error) {
 	return each, nil
 }
 
-// checkBuffer rejects an attack that needs other nodes' updates when the buffer size is 1, because
-// the buffer then contains no other updates.
+// checkBuffer returns an error if the experiment's attack needs to see other nodes' updates, but
+// the asynchronous strategy buffers only one update at a time.
 func (t *trial) checkBuffer(buffer int) error {
 	name, alone := t.exp.Fleet.Liars.Attack, attack.Alone()
 	if name == "" || buffer > 1 || slices.Contains(alone, name) {

@@ -18,7 +18,7 @@ type asyncState struct {
 	Tasks     []asyncTaskJSON `json:"flights"`
 	Models    []int           `json:"models"` // versions of the models that tasks started from
 
-	models [][]float32 // in the order of Models
+	models [][]float32 // parameters of each model version listed in Models
 }
 
 // asyncTaskJSON is the JSON form of an asyncTask.
@@ -32,8 +32,8 @@ type asyncTaskJSON struct {
 	Arrives float64     `json:"arrives"`
 }
 
-// snapshot returns the engine's state after a server step, when the buffer is empty. The models are
-// not copied.
+// snapshot returns the engine's state. It must be called just after the global model was updated,
+// when no updates are buffered. The result shares the models' parameters with the engine.
 func (a *asyncEngine) snapshot() *asyncState {
 	s := &asyncState{Clock: a.clock, Started: a.started, LastStart: a.lastStart}
 	for _, f := range a.running {

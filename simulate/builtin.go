@@ -25,16 +25,19 @@ type Builtin struct {
 // Expected is a reference result, either published in the experiment's source or measured with
 // another program.
 type Expected struct {
-	// "accuracy", "rounds_to" (rounds to reach Level), or "claim" (text only)
+	// Metric is the kind of result. It is "accuracy", "rounds_to" for the number of rounds needed
+	// to reach the accuracy in Level, or "claim" for a statement without a number.
 	Metric string `json:"metric"`
 	// Rounds lists the rounds over which the accuracy is averaged. If it is empty, the last round
 	// is used.
 	Rounds []int   `json:"rounds,omitempty"`
-	Level  float64 `json:"level,omitempty"` // for rounds_to: the accuracy to reach
+	Level  float64 `json:"level,omitempty"` // accuracy to reach, if Metric is "rounds_to"
 	Value  float64 `json:"value"`
 	Spread float64 `json:"spread,omitempty"` // standard deviation over seeds, if reported
-	From   string  `json:"from"`             // source of Value; a claim names its source in Text
-	Text   string  `json:"text"`             // the complete statement in human-readable form
+	// From names the paper or program that Value comes from. If Metric is "claim", the source is
+	// part of Text instead.
+	From string `json:"from"`
+	Text string `json:"text"` // the complete statement in human-readable form
 }
 
 // MarshalJSON encodes e as a JSON object. For a text-only claim, it omits the value and source,
@@ -102,7 +105,8 @@ func (e Expected) Found(r *Result) (value float64, ok bool) {
 	return sum / float64(max(n, 1)), n == len(e.Rounds)
 }
 
-// Unit formats a value of the metric.
+// Unit formats a value for display, as an integer for a number of rounds and as a decimal fraction
+// for an accuracy.
 func (e Expected) Unit(value float64) string {
 	if e.Metric == roundsToMetric {
 		return fmt.Sprintf("%.0f", value)

@@ -64,8 +64,9 @@ func reddiBuiltins() (all []Builtin) {
 		data         string
 		architecture model.Architecture
 		alpha, rate  float64
-		// This is the server learning rate for FedAvgM (FedAvg with server momentum). With a
-		// momentum of 0.9, its steps grow to ten times the size of FedAvg's.
+		// momentum is the server learning rate to use with FedAvgM (FedAvg with server momentum).
+		// FedAvgM needs its own rate because a momentum of 0.9 makes its steps up to ten times as
+		// large as FedAvg's.
 		momentum float64
 	}{
 		{"fmnist", "Fashion-MNIST, Dirichlet 0.1", "fashion-mnist", model.Architecture{Name: "mlp"}, .1,

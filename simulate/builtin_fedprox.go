@@ -9,13 +9,14 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// fedproxSource is the Source of the FedProx experiments with stragglers.
+// fedproxSource cites the paper and the settings that the FedProx experiments with stragglers
+// reproduce.
 const fedproxSource = "Li et al. 2020, FedProx, §5.1: 30 devices, 10 a round, E = 20, B = 10, rate .01; FedAvg drops stragglers, FedProx with μ = 1 keeps what they did"
 
-// fedproxReference holds accuracies in percent, measured with a NumPy implementation on data
-// generated in the same way. Each value is the mean over rounds 60, 70, 80, 90 and 100 and over
-// seeds 0 to 2. The three values are for straggler fractions of 0, 0.5 and 0.9. A value of 0 means
-// not measured.
+// fedproxReference holds reference accuracies for the FedProx experiments, in percent. They were
+// measured with a NumPy implementation on the same kind of synthetic data. Each is the mean over
+// rounds 60, 70, 80, 90 and 100 and over seeds 0 to 2. The three values per strategy are for
+// straggler fractions of 0, 0.5 and 0.9. A value of 0 means that it was not measured.
 var fedproxReference = []struct {
 	short, row string
 	data       dataset.DataSettings

@@ -27,12 +27,13 @@ func quickBuiltins() []Builtin {
 	}}
 }
 
-// mcmahanSource is the Source of the MNIST and Fashion-MNIST experiments from McMahan et al. 2017.
+// mcmahanSource cites the paper and the settings that the MNIST and Fashion-MNIST experiments
+// reproduce.
 const mcmahanSource = "McMahan et al. 2017, Table 1: 2NN on 100 clients"
 
-// mcmahanBuiltins returns the MNIST experiments of McMahan et al. 2017, Table 1, for the 2NN model
-// with batch size 10. It also returns the Fashion-MNIST equivalents for which a reference
-// implementation has results.
+// mcmahanBuiltins returns the MNIST experiments of McMahan et al. 2017, Table 1, with batch size 10
+// and the paper's "2NN" model (a network with two hidden layers). It also returns the same
+// experiments on Fashion-MNIST, where reference results exist for them.
 func mcmahanBuiltins() (all []Builtin) {
 	for _, kind := range []string{"iid", "shards"} {
 		all = append(all, fashionBuiltins(kind)...)

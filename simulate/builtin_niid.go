@@ -7,7 +7,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// niidSource is the Source of the NIID-Bench experiments on non-IID partitions.
+// niidSource cites the paper and the settings that the NIID-Bench experiments on non-IID partitions
+// reproduce.
 const niidSource = "Li et al. 2022, NIID-Bench: 10 parties, 50 rounds, E = 10, B = 64, SGD of rate .01 and momentum .9; FedProx with μ = .01 of those that the paper tunes over"
 
 // niidPublished holds the Fashion-MNIST results from Table 3 of the NIID-Bench paper: accuracies
@@ -15,7 +16,8 @@ const niidSource = "Li et al. 2022, NIID-Bench: 10 parties, 50 rounds, E = 10, B
 var niidPublished = []struct {
 	short, row string
 	partition  partition.Settings
-	cells      [4][2]float64 // fedavg, fedprox, scaffold, fednova
+	// accuracy and standard deviation for FedAvg, FedProx, SCAFFOLD and FedNova
+	cells [4][2]float64
 }{
 	{"iid", "IID", partition.Settings{Kind: "iid"},
 		[4][2]float64{{89.1, .2}, {89.1, .2}, {89.3, .1}, {89.2, .2}}},

@@ -8,12 +8,13 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// robustSource is the Source of the experiments that test robust rules against attacks. The rules
-// and attacks follow their papers; the settings are our own choice.
+// robustSource describes the origin of the experiments that test robust aggregation rules against
+// attacks. The rules and attacks follow their papers, but the settings are our own choice.
 const robustSource = "20 nodes of which 4 lie, as usual in comparisons of rules (such as Karimireddy et al. 2022, §6)"
 
-// robustRules returns the rows of the results table: the plain mean, and rules configured to
-// tolerate 4 Byzantine nodes out of 20.
+// robustRules returns the aggregation rules that the robustness experiments compare: the plain
+// mean, and robust rules configured to tolerate 4 Byzantine nodes out of 20. Each is one row of the
+// results table.
 func robustRules() []fedavg.RobustSettings {
 	const f = 4
 	rules := []fedavg.RobustSettings{{}}
@@ -38,10 +39,12 @@ func robustName(s fedavg.RobustSettings) string {
 	return s.Rule
 }
 
-// robustAttacks returns the columns of the results table: an honest fleet, and attacks by four
-// Byzantine nodes. ALIE uses the same number of standard deviations as the experiments in its
-// paper, although those have more Byzantine nodes. Sign-flip is scaled so that four Byzantine nodes
-// outweigh sixteen honest nodes.
+// robustAttacks returns the scenarios of the robustness experiments: no attack, and several attacks
+// by four Byzantine nodes. Each is one column of the results table.
+//
+// The attack ALIE shifts updates by the same number of standard deviations as in its paper,
+// although the paper uses more Byzantine nodes. The sign-flip attack is scaled so that four
+// Byzantine nodes outweigh sixteen honest nodes.
 func robustAttacks() []attack.Settings {
 	const byzantine = 4
 	return []attack.Settings{

@@ -19,17 +19,21 @@ import (
 // CanaryResult reports how well a membership inference attack identified the canary examples that a
 // node trained on.
 type CanaryResult struct {
-	Guesses int           `json:"guesses"`
-	Right   int           `json:"right"`
-	Bound   float64       `json:"lower_bound"`         // lower bound on epsilon, with 95 % confidence
-	Spent   *PrivacySpent `json:"accounted,omitempty"` // nil without differential privacy
+	Guesses int `json:"guesses"`
+	Right   int `json:"right"`
+	// lower bound on epsilon that the attack's success implies, with 95 % confidence
+	Bound float64 `json:"lower_bound"`
+	// privacy budget that the training spent; nil without differential privacy
+	Spent *PrivacySpent `json:"accounted,omitempty"`
 }
 
-// AuditCanaries runs a membership inference attack on one training run of a real coordinator and
-// node (Steinke, Nasr and Jagielski 2023, "Privacy Auditing with One (1) Training Run", Algorithm
-// 1). Each canary example is included in the node's data with probability 0.5. There is only one
-// node, so the model reveals as much as a coordinator learns from the node's updates. An epsilon of
-// 0 disables differential privacy.
+// AuditCanaries tests the privacy guarantee with a membership inference attack on one training run
+// of a real coordinator and node (Steinke, Nasr and Jagielski 2023, "Privacy Auditing with One (1)
+// Training Run", Algorithm 1). A canary is a synthetic example that is included in the node's data
+// with probability 0.5. The attack guesses from the trained model which canaries were included.
+//
+// There is only one node, so the model reveals as much as a coordinator learns from the node's
+// updates. An epsilon of 0 disables differential privacy.
 func AuditCanaries(
 	ctx context.Context, canaries int, epsilon float64, seed uint64,
 ) (r CanaryResult, err error) {
@@ -44,8 +48,8 @@ func AuditCanaries(
 		Architecture: model.Architecture{Name: "logistic"},
 		Local:        fedavg.LocalSettings{LearningRate: .01}}
 	if epsilon != 0 {
-		// With plain clipping, every canary's gradient has the maximum norm, which is the worst
-		// case.
+		// Use plain gradient clipping to test the worst case for privacy. The gradient of every
+		// canary example then has the maximum allowed norm.
 		x.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, Delta: delta,
 			Clipping: mechanism.PlainClipping}
 	}
@@ -62,12 +66,17 @@ func AuditCanaries(
 	return r, err
 }
 
-// canarySet returns a training set that contains about half of the canary examples, and reports
-// which ones it contains. Each canary has one non-zero feature, which no other example uses. The
-// feature's value is so large that the canary's gradient is clipped, and changes almost nothing but
-// that feature's weight.
+// canarySet builds the training set for a membership inference attack. Each canary (a synthetic
+// example to be detected) is included with probability 0.5, and has[i] records whether canary i was
+// included.
+//
+// Each canary has one non-zero feature, which no other example uses. The feature's value is large
+// enough for the canary's gradient to be clipped. Training on a canary therefore changes almost
+// nothing but that feature's weight.
 func canarySet(canaries int, seed uint64) (set datasets.Set, has []bool) {
-	const others = 200 // number of all-zero examples of the other class
+	// The set also contains this many examples with label 0, whose features are all zero. The
+	// canaries have label 1.
+	const others = 200
 	set = datasets.Set{X: make([]float32, others*canaries), Y: make([]float32, others),
 		Input: []int{canaries}, Targets: 1, Classes: 1}
 	coins := rand.New(rand.NewPCG(seed, 0))
@@ -81,8 +90,10 @@ func canarySet(canaries int, seed uint64) (set datasets.Set, has []bool) {
 	return set, has
 }
 
-// guessCanaries guesses that the canaries whose weights grew most were in the training set, and
-// that those whose weights grew least were not.
+// guessCanaries guesses which canary examples were in the training set, from the model's weights
+// before and after training. Each canary affects one weight. It guesses "included" for the weights
+// that grew most, and "not included" for those that grew least. It returns the number of guesses
+// and the number of correct ones.
 func guessCanaries(before, after []float32, has []bool) (guesses, right int) {
 	order := make([]int, len(has))
 	for i := range order {

@@ -18,18 +18,22 @@ import (
 type collusion struct {
 	trial    *trial
 	round    int
-	store    *updateStore  // nil if the run is not persisted
-	expected []string      // nodes whose updates will be counted
+	store    *updateStore  // saves updates so that the run can be resumed; nil if the run is not saved
+	expected []string      // nodes whose updates must all be present before the attack runs
 	done     chan struct{} // closed when the forged updates are ready or forging has failed
 
 	mu       sync.Mutex // guards the fields below
 	computed map[string]*fedavg.Update
 	steps    []int32 // step sizes of the round's adaptive quantisation grid
-	hasSteps bool    // whether the steps field is set; after a resume, the first node to train sets it
-	err      error   // why forging failed; final once done is closed
+	// hasSteps is false while the quantisation step sizes are needed but still unknown. They are
+	// not saved with the updates, so after a resume the attack waits until a node trains and
+	// supplies them.
+	hasSteps bool
+	err      error // why the attack failed; does not change after the channel done is closed
 }
 
-// newCollusion returns the collusion for a round, or nil if no Byzantine node participates.
+// newCollusion returns the shared state through which a round's Byzantine nodes see the other
+// nodes' updates. It returns nil if no Byzantine node participates.
 func (t *trial) newCollusion(m *participation) *collusion {
 	c := &collusion{trial: t, round: m.number, done: make(chan struct{}),
 		computed: map[string]*fedavg.Update{}, hasSteps: !t.algorithm.Adaptive}
@@ -78,8 +82,10 @@ func (c *collusion) add(
 		c.finish(err)
 	case c.computed[node] == nil:
 		c.record(node, u.Clone())
-	// The node's update was restored from the store, and the attack was waiting only for the grid
-	// steps. In any other case, the attack may already have forged the restored update.
+	// The run was resumed, and this node's update was already loaded from disk. If the quantisation
+	// step sizes were unknown until this call, the attack has not run yet and may be able to run
+	// now. Otherwise nothing is recorded, because the attack may already have modified the loaded
+	// update.
 	case waited:
 		c.record(node, c.computed[node])
 	}

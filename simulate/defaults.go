@@ -10,8 +10,8 @@ import (
 )
 
 // Resolve returns the experiment with the defaults that Run would apply. An experiment on tabular
-// data that sets none of architecture, local, strategy and recommend gets the same defaults as a
-// job. If the defaults depend on the data, Resolve reads the data with cfg's loader.
+// data gets the same defaults as a job if it omits the keys "architecture", "local", "strategy" and
+// "recommend". If the defaults depend on the data, Resolve reads the data with cfg's loader.
 func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	t := newEmptyTrial(x, cfg)
 	err := t.exp.check()
@@ -27,16 +27,17 @@ func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	return *t.exp, nil
 }
 
-// infersArchitecture reports whether the architecture is derived from the schema. It is false if
-// recommend is set, because that key selects the model.
+// infersArchitecture reports whether the model's architecture must be derived from the schema. This
+// is the case if the experiment sets neither "architecture" nor "recommend", which also selects a
+// model.
 func (x *Experiment) infersArchitecture() bool {
 	return reflect.DeepEqual(x.Architecture, model.Architecture{}) && x.Recommend == ""
 }
 
-// applyDefaults writes the defaults into the trial's experiment. An experiment that needs no
-// defaults is left unchanged, because snapshots and run directories identify an experiment by its
-// settings. The default "personalise: true" is an exception and is always written, because it does
-// not affect how an experiment is identified.
+// applyDefaults fills in the default settings of the experiment. It writes them only if the
+// experiment needs them, because snapshots and run directories identify an experiment by its
+// settings. The default "personalise: true" is always written, because that setting is not part of
+// the experiment's identity.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
 	var schema *schemas.Schema
@@ -59,7 +60,8 @@ func (t *trial) applyDefaults() (err error) {
 	x.Architecture.LeafRows = d.Architecture.LeafRows
 	stopsByDefault := x.StopEarly.MinGain == 0 && t.stop.MinGain > 0
 	if schema != nil || stopsByDefault {
-		d.StopEarly = job.StopEarlyOf(t.stop) // rounded as in a job
+		// Store the early stopping settings with the same rounding that a real job applies to them.
+		d.StopEarly = job.StopEarlyOf(t.stop)
 		d.ToExperiment(x)
 	}
 	if x.Rounds > 0 {

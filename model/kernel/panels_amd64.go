@@ -1,15 +1,19 @@
 package kernel
 
-// panelTile is a kernel that multiplies a few rows of a by one panel, over k steps. For every two
-// floats that it reads from b, it prefetches one float from the address in the ahead argument.
-// Strides are in bytes, and flags are the same as for the type tile.
+// panelTile is an assembly kernel that multiplies a few rows of matrix a by one panel (a narrow
+// group of columns) of matrix b. Each result is a sum of k products. While it works, the kernel
+// prefetches the memory that starts at ahead, one float for every two floats that it reads from b.
+// Strides are in bytes. flags is a combination of flagAdd, flagScale, flagReLU and flagBias.
 type panelTile func(dst *float32, dstStride int, a *float32, aRow int, b, ahead *float32, k int,
 	alpha float32, bias *float32, flags int)
 
-// panelAVX2 splits the product into parts along k, as product.tiled does, and gives bit-identical
-// results. The first stripe (group of rows) would have to load each part of the panel from main
-// memory, while later stripes find it in the cache. To hide that latency, the first two stripes
-// each prefetch half of the next part.
+// panelAVX2 multiplies matrix p.a by one panel (a narrow group of columns) of matrix p.b. It splits
+// the inner dimension k into the same parts as product.tiled, so the two give bit-identical
+// results.
+//
+// The rows of p.a are processed in groups, called stripes. Without prefetching, the first stripe
+// would wait for each part of the panel to load from main memory. To hide that latency, the first
+// two stripes each prefetch half of the next part.
 func panelAVX2(p product, next []float32) {
 	const width, lowest, highest = 16, 4, 6
 	parts := (p.k + maxDepth - 1) / maxDepth

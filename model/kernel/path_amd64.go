@@ -4,7 +4,7 @@ import "golang.org/x/sys/cpu"
 
 //go:generate go -C gen run . ..
 
-// available lists the paths that this processor supports, with the fastest last.
+// available lists the kernel implementations that this processor supports, with the fastest last.
 func available() []*path {
 	paths := []*path{portable}
 	x := cpu.X86
@@ -18,8 +18,8 @@ func available() []*path {
 	return paths
 }
 
-// avx2 is the AVX2 path. Its int8 assembly handles only whole vectors; pure Go handles the
-// remainder.
+// avx2 implements the kernels with AVX2 instructions. Its int8 assembly handles only whole SIMD
+// vectors, so pure Go code processes any elements that are left over.
 var avx2 = &path{
 	name:       "avx2",
 	width:      8,
@@ -102,7 +102,8 @@ var avx2 = &path{
 	},
 }
 
-// avx512 returns the AVX-512 path. Without VNNI, it uses AVX2 for int8 products.
+// avx512 returns the AVX-512 implementation of the kernels. If the processor lacks the VNNI
+// instructions, int8 matrix products use the AVX2 code.
 func avx512(vnni bool) *path {
 	p := &path{
 		name:       "avx512",

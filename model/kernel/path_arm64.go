@@ -1,12 +1,13 @@
 package kernel
 
-// available lists the paths that this processor supports, with the fastest last. Every arm64
-// processor has NEON.
+// available lists the kernel implementations that this processor supports, with the fastest last.
+// Every arm64 processor has NEON.
 func available() []*path { return []*path{portable, neon} }
 
 var neon = newNEON()
 
-// newNEON returns the NEON path. Kernels without a NEON implementation fall back to pure Go.
+// newNEON returns the NEON implementation of the kernels. Operations that have no NEON assembly
+// fall back to pure Go.
 func newNEON() *path {
 	p := *portable
 	p.name, p.width = "neon", 4

@@ -2,5 +2,6 @@
 
 package kernel
 
-// available lists the paths that this processor supports, with the fastest last.
+// available lists the kernel implementations that this processor supports. On this architecture,
+// there is only the pure Go one.
 func available() []*path { return []*path{portable} }

@@ -8,8 +8,8 @@ type Pool struct {
 	Columns  int // number of windows, at least 1
 	Channels int // channels of the image, at least 1; each is pooled separately
 	Kernel   int // side length of a window in pixels, at least 1
-	Step     int // distance between windows
-	Width    int // distance between rows of the image
+	Step     int // distance in floats from one pooling window to the next
+	Width    int // distance in floats from one row of the image to the next
 }
 
 // MaxPool writes the maximum of each channel in each window to dst, or NaN if any of the values is
@@ -38,7 +38,8 @@ func RoutePool(dst, grad, src, top []float32, p Pool, add bool) {
 	}
 }
 
-// check panics if the slices are too short for the windows.
+// check panics if p is invalid or a slice is too short for it. Its arguments are the length of the
+// pooled output and the length of the input image.
 func (p Pool) check(windows, image int) {
 	if p.Columns < 1 || p.Channels < 1 || p.Kernel < 1 || p.Step < 0 || p.Width < 0 ||
 		windows < p.Columns*p.Channels ||
@@ -48,8 +49,8 @@ func (p Pool) check(windows, image int) {
 	}
 }
 
-// part returns p limited to the number of windows that one kernel call may handle. Calls must be
-// short because assembly cannot be preempted.
+// part returns a copy of p whose number of windows (Columns) is small enough for one call to an
+// assembly kernel. Calls must be short, because the Go scheduler cannot preempt assembly.
 func (p Pool) part() Pool {
 	if each := p.Kernel * p.Kernel * p.Channels; p.Columns*each > block {
 		p.Columns = max(1, block/each)

@@ -2,9 +2,9 @@ package kernel
 
 import "math"
 
-// portable is the pure Go path. Its loops are written so that the compiler can eliminate bounds
-// checks. Each product is explicitly converted before it is added, which prevents the compiler from
-// using fused multiply-add on processors that have it.
+// portable implements the kernels in pure Go. Its loops are written so that the compiler can
+// eliminate bounds checks. The result of each multiplication is explicitly converted before it is
+// added. This prevents the compiler from using fused multiply-add on processors that have it.
 var portable = &path{
 	name:            "go",
 	width:           1,
@@ -151,8 +151,8 @@ func sumGo(x []float32) float32 {
 	return (s0 + s1) + (s2 + s3)
 }
 
-// maxAbsGo compares bit patterns. Absolute values have the same order as their bit patterns read as
-// integers, with NaN largest.
+// maxAbsGo returns the largest absolute value in x. It compares the floats' bit patterns as
+// integers, which orders absolute values correctly and makes NaN the largest.
 func maxAbsGo(x []float32) float32 {
 	const magnitude = 1<<31 - 1
 	var t0, t1, t2, t3 uint32
@@ -185,7 +185,9 @@ func reluGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {
 		bits := math.Float32bits(v)
-		if v <= 0 { // selecting between integers compiles without a branch
+		// The code assigns the float's bits rather than the float, because a choice between two
+		// integers compiles without a branch.
+		if v <= 0 {
 			bits = 0
 		}
 		dst[i] = math.Float32frombits(bits)

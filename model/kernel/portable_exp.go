@@ -2,16 +2,17 @@ package kernel
 
 import "math"
 
-// The exponential and the functions derived from it use the same float32 approximations as the
-// assembly. Package math is several times slower, and its last bits differ on processors for which
-// it has its own assembly.
+// This file computes the exponential, and the functions derived from it, with the same float32
+// approximations as the assembly kernels. It avoids the standard library's math.Exp, which is
+// several times slower and gives slightly different results on different processors.
 
 // expGo computes dst = e^x. Let n = round(x/ln 2) and r = x - n·ln 2, where ln 2 is split into two
 // constants for accuracy. The result is 2^n times a polynomial of degree 7 in r (Cephes, expf.c).
 func expGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {
-		if v > 100 { // outside [-110, 100], the result is 0 or Inf
+		// Clamp the input to [-110, 100]. Outside that range, e^v is 0 or +Inf in float32 anyway.
+		if v > 100 {
 			v = 100
 		}
 		if v < -110 {
@@ -28,7 +29,9 @@ func expGo(dst, x []float32) {
 		p = float32(r*p) + .5
 		y := float32(float32(r*r)*p) + r + 1
 		power := int32(math.Float32bits(shifted) - math.Float32bits(half))
-		first := power >> 1 // scale in two steps, as 2^n may not fit in a float32
+		// 2^n may not fit in a float32, so the result is multiplied by two smaller powers of two
+		// instead.
+		first := power >> 1
 		dst[i] = y * powerOfTwo(first) * powerOfTwo(power-first)
 	}
 }
@@ -42,7 +45,9 @@ func expSumGo(dst, x []float32, shift float32) (sum float32) {
 		dst[i] = v - shift
 	}
 	expGo(dst, dst)
-	var long float64 // a float32 sum would lose small terms next to the largest term, 1
+	// Sum in float64. The largest term is 1, and a float32 sum would lose the terms that are much
+	// smaller.
+	var long float64
 	for _, e := range dst {
 		long += float64(e)
 	}
@@ -82,12 +87,15 @@ func tanhGo(dst, x []float32) {
 		q := float32(s*1.19825839466702e-6) + 1.18534705686654e-4
 		q = float32(s*q) + 2.26843463243900e-3
 		q = float32(s*q) + 4.89352518554385e-3
-		dst[i] = v * (p / q) // p/q ≈ 1 near 0, so subnormal v lose no precision
+		// Divide before multiplying by v. Near 0, p/q is about 1, so even a subnormal v loses no
+		// precision.
+		dst[i] = v * (p / q)
 	}
 }
 
-// geluGo approximates Φ(x) by 1/2 + x·P(x²)/Q(x²), up to the point where Φ rounds to 1 in float32.
-// The coefficients are derived from those for erf in Eigen's generic_fast_erf_float.
+// geluGo computes the GELU activation x·Φ(x), where Φ is the standard normal distribution function.
+// It approximates Φ(x) by 1/2 + x·P(x²)/Q(x²), up to the point where Φ rounds to 1 in float32. The
+// coefficients of the polynomials P and Q are derived from Eigen's generic_fast_erf_float.
 func geluGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {

@@ -102,7 +102,8 @@ func productInt8Go(p int8Product) {
 	}
 }
 
-// rowInt8Go multiplies one row by the weights of a panel.
+// rowInt8Go multiplies one input row by a panel of int8 weights. A panel holds the weights of
+// panelOutputs adjacent outputs.
 func rowInt8Go(dst []int32, x, weights []int8) {
 	var sums [panelOutputs]int32
 	for len(x) >= 4 && len(weights) >= 4*panelOutputs {
@@ -116,13 +117,13 @@ func rowInt8Go(dst []int32, x, weights []int8) {
 	copy(dst, sums[:])
 }
 
-// sharedDepth is the number of int8 products that can be summed in one 21-bit field without
-// overflow: 64·128·127 is below 2^20.
+// sharedDepth is the number of int8 products that addThreeRows can sum without overflow. That
+// function keeps each sum in a signed 21-bit field of an int64, and 64·128·127 is below 2^20.
 const sharedDepth = 64
 
-// addThreeRows multiplies the rows x, y and z by the weights of a panel and adds the results to
-// sums. It packs the three rows into 21-bit fields of an int64, so that one multiplication serves
-// all three.
+// addThreeRows multiplies the three input rows x, y and z by the int8 weights of panelOutputs
+// outputs, and adds the results to sums. It packs one value from each row into the 21-bit fields of
+// an int64, so that one multiplication serves all three rows.
 func addThreeRows(sums *[3][panelOutputs]int32, x, y, z, weights []int8) {
 	var shared [panelOutputs]int64
 	join := func(x, y, z int8) int64 { return int64(x) + int64(y)<<21 + int64(z)<<42 }
@@ -133,15 +134,18 @@ func addThreeRows(sums *[3][panelOutputs]int32, x, y, z, weights []int8) {
 	}
 	const half, mask = 1 << 20, 1<<21 - 1
 	for j := range shared {
-		v := shared[j] + half + half<<21 // offset the fields so that none borrows from the next
+		// Each int64 holds three signed sums in 21-bit fields. Add an offset that makes the lower
+		// two non-negative, because a negative field borrows from the field above it.
+		v := shared[j] + half + half<<21
 		sums[0][j] += int32(v&mask) - half
 		sums[1][j] += int32(v>>21&mask) - half
 		sums[2][j] += int32(v >> 42)
 	}
 }
 
-// addToPanel adds the products of four packed inputs and their weights to sums. It is not inlined,
-// so that its values stay in registers.
+// addToPanel multiplies the inputs x0 to x3 by each output's four weights, and adds the products to
+// that output's sum. Each input packs the values of three rows into one int64. The function is not
+// inlined, so that its values stay in registers.
 //
 //go:noinline
 func addToPanel(sums *[panelOutputs]int64, w *[panelOutputs][4]int8, x0, x1, x2, x3 int64) {

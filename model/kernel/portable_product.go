@@ -8,7 +8,7 @@ func productGo(p product) {
 	}
 }
 
-// plain computes a single product in pure Go, ignoring p.repeat.
+// plain computes the matrix product once, in pure Go. It ignores the repeat count in p.repeat.
 func (p *product) plain() {
 	block, blocks := p.blocks()
 	for i := range p.m {
@@ -28,7 +28,8 @@ func (p *product) plain() {
 	}
 }
 
-// blockGo adds the contribution of one block of k columns of a to a row of the result.
+// blockGo computes part of one row of a matrix product. It multiplies k columns of matrix a (one
+// block) by the matching rows of matrix b, and adds the result to row.
 func (p *product) blockGo(row, a, b []float32, k int) {
 	at := func(l int) float32 { return p.alpha * a[l*p.aCol] }
 	l := 0

@@ -26,9 +26,9 @@ type Matrix struct {
 // Strided is a matrix view with arbitrary strides, whose columns are grouped into blocks. Element
 // (i, j) is Data[i*Row+j%Block*Column+j/Block*Jump].
 //
-// The sliding windows of an image have this form, with one row per window and one block per column
-// of pixels. So does the transposed view, in which a row holds the values of all windows at one
-// position.
+// It lets a convolution read the sliding windows of an image as a matrix without copying them. Each
+// window is then one matrix row, with one block per column of pixels. Strided can also describe the
+// transpose of that matrix, in which each window is one column.
 type Strided struct {
 	Data                     []float32
 	Row, Column, Block, Jump int
@@ -45,16 +45,16 @@ type Epilogue struct {
 // NTScratch is the length of the scratch buffer that NT needs.
 const NTScratch = 2 * panel * panelDepth
 
-// If the number of rows passed to NN is a multiple of EvenRows and at most MaxEvenRows, all tiles
-// have the same height. A row's result is then bit-identical regardless of its position and of the
-// number of rows.
+// These constants give the batch sizes for which the matrix product NN computes every row in the
+// same way. The number of rows must be a multiple of EvenRows and at most MaxEvenRows. A row's
+// result is then bit-identical regardless of its position in the batch and of the batch size.
 const (
 	EvenRows    = 12
 	MaxEvenRows = 48
 )
 
-// NT transposes one panel at a time. A panel of 64 columns with a depth of 256 fits in the
-// innermost cache.
+// The matrix product NT transposes an operand in small pieces, called panels. A panel has at most
+// 64 × 256 elements, so that it fits in the innermost cache.
 const (
 	panel      = 64
 	panelDepth = 256
@@ -70,7 +70,7 @@ type product struct {
 	aRow, aCol int
 	block      int
 	jump       int
-	repeat     Repeat // Times == 0 means once
+	repeat     Repeat // how often to compute the product; Times == 0 means once
 	bStride    int
 	m, n, k    int // dst has m rows and n columns, each a sum of k products
 	alpha      float32
@@ -155,7 +155,9 @@ func TN(dst, a, b Matrix, m, n, k int, alpha, beta float32) {
 	p := product{dst: dst.Data, dstStride: dst.Stride, a: a.Data, aRow: 1, aCol: a.Stride, b: b.Data,
 		bStride: b.Stride,
 		m:       m, n: n, k: k, alpha: alpha, add: add}
-	if n == 1 && dst.Stride == 1 { // compute a single column as a row, so that it vectorises
+	// The result has only one column. Compute its transpose instead, because the kernels vectorise
+	// along rows.
+	if n == 1 && dst.Stride == 1 {
 		p.a, p.aRow, p.aCol, p.b, p.bStride = b.Data, 1, b.Stride, a.Data, a.Stride
 		p.m, p.n, p.dstStride = 1, m, m
 	}
@@ -191,13 +193,15 @@ func NT(dst, a, b Matrix, m, n, k int, beta float32, scratch []float32) {
 	}
 }
 
-// tileNT is a kernel that adds to dst the dot products of a few rows of a with 4·count rows of b. k
-// must be a multiple of the vector width. Strides are in bytes.
+// tileNT is an assembly kernel for part of the product a·bᵀ. It computes the dot products of a few
+// rows of matrix a with 4·count rows of matrix b, and adds them to dst. The row length k must be a
+// multiple of the SIMD vector width. Strides are in bytes.
 type tileNT func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k,
 	count int)
 
-// productByDots computes dst = a·bᵀ with dot products, without transposing. It is the fastest
-// method if a has too few rows for transposedLeft to fill a vector.
+// productByDots computes dst = a·bᵀ with dot products, without transposing either matrix. It is the
+// fastest method if matrix a has very few rows, because the rows of aᵀ would then be too short to
+// fill a SIMD vector.
 func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	for i := 0; i < m && !add; i++ {
 		clear(dst.Data[i*dst.Stride:][:n])
@@ -214,9 +218,9 @@ func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	}
 }
 
-// transposedLeft computes dstᵀ = b·aᵀ. It transposes panels of a before the product, and panels of
-// dst afterwards. It is the fastest method if a has few rows and b is large, because b is read in
-// place.
+// transposedLeft computes dst = a·bᵀ as (b·aᵀ)ᵀ. It transposes matrix a piece by piece, multiplies,
+// and transposes each piece of the result back. Matrix b is never copied, so this is the fastest
+// method if b is large and matrix a has few rows.
 func transposedLeft(dst, a, b Matrix, m, n, k int, add bool, scratch []float32) {
 	at, out := scratch[:panel*panelDepth], scratch[panel*panelDepth:]
 	for l := 0; l < k; l += panelDepth {
@@ -240,8 +244,8 @@ func transposedLeft(dst, a, b Matrix, m, n, k int, add bool, scratch []float32) 
 	}
 }
 
-// transposedRight computes dst = a·(bᵀ) by transposing panels of b. It is the fastest method if b
-// is small compared to a.
+// transposedRight computes dst = a·bᵀ by transposing matrix b piece by piece. It is the fastest
+// method if b is small compared to matrix a.
 func transposedRight(dst, a, b Matrix, m, n, k int, add bool, scratch []float32) {
 	for l := 0; l < k; l += panelDepth {
 		depth := min(panelDepth, k-l)
@@ -260,7 +264,9 @@ func transposedRight(dst, a, b Matrix, m, n, k int, add bool, scratch []float32)
 func Transpose(dst, src Matrix, rows, cols int) {
 	dst.checkWritable("dst", cols, rows)
 	src.checkLength("src", rows, cols)
-	const tall = 256 // rows and columns per call; assembly is not preemptible
+	// Transpose at most this many rows and columns per call. Calls must be short, because the Go
+	// scheduler cannot preempt assembly.
+	const tall = 256
 	for i := 0; i < rows; i += tall {
 		for j := 0; j < cols; j += tall {
 			active.transpose(dst.Data[j*dst.Stride+i:], dst.Stride, src.Data[i*src.Stride+j:], src.Stride,
@@ -285,7 +291,8 @@ func AddColumnSums(dst, x []float32, m, n int, alpha float32) {
 // of any length.
 var onesRow = [1]float32{1}
 
-// blocks returns the number of columns of a in a block, and the number of blocks.
+// blocks describes how the columns of matrix p.a are grouped (see Strided). It returns the number
+// of columns per block and the number of blocks.
 func (p *product) blocks() (block, blocks int) {
 	if p.block == 0 {
 		return p.k, min(1, p.k)
@@ -293,8 +300,8 @@ func (p *product) blocks() (block, blocks int) {
 	return p.block, p.k / p.block
 }
 
-// dots computes a product with one column: each element is the dot product of two contiguous
-// vectors.
+// dots computes a matrix product whose result has only one column. Each element is the dot product
+// of a row of p.a with the vector p.b.
 func (p product) dots() {
 	b := p.b[:p.k]
 	for i := range p.m {
@@ -312,8 +319,8 @@ func (p product) dots() {
 	}
 }
 
-// activate applies act to the matrix, unless it is Identity or ReLU, which the product kernels
-// already handle.
+// activate applies an activation function to the matrix in place. It does nothing for Identity, or
+// for ReLU, which the matrix product kernels have already applied.
 func (m Matrix) activate(rows, cols int, act Activation) {
 	if act <= ReLU {
 		return
@@ -324,8 +331,9 @@ func (m Matrix) activate(rows, cols int, act Activation) {
 	}
 }
 
-// scale multiplies the matrix by beta and reports whether a product must be added to it. If beta is
-// 0, it leaves the matrix unchanged, because the product will overwrite it.
+// scale is the first step in computing m = beta·m + product. It multiplies the matrix by beta and
+// returns true, which means that the caller must add the product. If beta is 0, it changes nothing
+// and returns false, because the caller can overwrite the matrix.
 func (m Matrix) scale(rows, cols int, beta float32) (add bool) {
 	if beta != 0 && beta != 1 {
 		for i := range rows {
@@ -335,7 +343,8 @@ func (m Matrix) scale(rows, cols int, beta float32) (add bool) {
 	return beta != 0
 }
 
-// checkWritable panics unless the matrix has rows × cols distinct elements.
+// checkWritable panics if the data is too short for a rows × cols matrix, or if the matrix's rows
+// overlap in memory.
 func (m Matrix) checkWritable(name string, rows, cols int) {
 	m.checkLength(name, rows, cols)
 	if rows > 1 && m.Stride < cols {
@@ -344,8 +353,8 @@ func (m Matrix) checkWritable(name string, rows, cols int) {
 	}
 }
 
-// checkLength panics if the data are too short for rows × cols elements. Rows of a source may
-// overlap.
+// checkLength panics if the data is too short for a rows × cols matrix. It allows rows to overlap
+// in memory, which is safe for a matrix that is only read.
 func (m Matrix) checkLength(name string, rows, cols int) {
 	if rows > 0 && cols > 0 && (m.Stride < 0 || len(m.Data) < (rows-1)*m.Stride+cols) || rows < 0 ||
 		cols < 0 {

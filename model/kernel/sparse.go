@@ -9,8 +9,9 @@ import (
 // zero. The sparse products in this file speed up its backward pass by skipping those zeros. Unlike
 // the dense products, they do not turn zero times infinity into NaN.
 
-// Windows is a matrix view whose rows are the sliding windows of an image, in row-major order.
-// Value j of block l of the window at line y and column x is Data[y*Down+x*Right+l*Jump+j].
+// Windows is a matrix view whose rows are the sliding windows of an image, in row-major order. Each
+// window consists of several blocks of contiguous values. For the window in line y and column x,
+// value j of block l is Data[y*Down+x*Right+l*Jump+j].
 type Windows struct {
 	Data                []float32
 	Lines, Columns      int
@@ -18,12 +19,12 @@ type Windows struct {
 	Blocks, Block, Jump int
 }
 
-// strip is a kernel that multiplies sparse rows by a fixed number of columns of b and adds the
-// result to dst. It keeps the sums of a row in registers.
+// strip is an assembly kernel that multiplies a sparse matrix by a fixed number of columns of the
+// dense matrix b, and adds the result to dst. It keeps the sums for one row in registers.
 //
-// list is a sequence of pairs. Each row starts with the pair (offset in dst, number of terms),
-// followed by one pair (offset in b, factor) per term. Offsets and counts are integers stored as
-// float32 bit patterns.
+// The list argument encodes the sparse matrix as a sequence of pairs. Each row starts with the pair
+// (offset in dst, number of non-zero values). One pair (offset in b, value) follows for each
+// non-zero value. Offsets and counts are integers stored as float32 bit patterns.
 type strip struct {
 	columns int
 	add     func(dst, b, list *float32, rows int)
@@ -33,8 +34,8 @@ type strip struct {
 // need.
 func SparseScratch(windows, filters int) int { return 2 * (windows + 1) * (filters + 1) }
 
-// SparseBlock reports whether the sparse products have a fast implementation for blocks of length
-// n.
+// SparseBlock reports whether SparseToWindows and SparseFromWindows have a fast implementation if
+// Windows.Block is n.
 func SparseBlock(n int) bool { return len(active.strips) > 0 && n >= 64 && n%active.width == 0 }
 
 // MostlyZero reports whether x has enough zeros for the sparse products to be faster than the dense
@@ -89,8 +90,9 @@ func SparseFromWindows(dst, d Matrix, src Windows, filters int, scratch []float3
 	}
 }
 
-// appendTerms reads n values from x with the given stride, and writes the non-zero ones to list
-// starting at index at. Value i gets the offset first+i·step. It returns the new end of the list.
+// appendTerms adds values to a row of a sparse matrix, which is encoded as a list of (offset,
+// value) pairs. It reads n values from x with the given stride, and writes the non-zero ones to
+// list[at:]. The offset of value i is first+i·step. It returns the new end of the list.
 func appendTerms(list []float32, at int, x []float32, stride, n, first, step int) int {
 	for i := range n {
 		v := x[i*stride]
@@ -100,15 +102,18 @@ func appendTerms(list []float32, at int, x []float32, stride, n, first, step int
 	return at
 }
 
-// closeRow writes the header pair of the row that starts at index at, and returns the row's end.
+// closeRow finishes the row of a sparse matrix that occupies list[at:end]. It writes the row's
+// header, which holds the row's offset in the output and its number of non-zero values. It returns
+// end.
 func closeRow(list []float32, at, end, offset int) int {
 	list[at] = math.Float32frombits(uint32(offset))
 	list[at+1] = math.Float32frombits(uint32(end-at-2) / 2)
 	return end
 }
 
-// addSparse multiplies the sparse rows in list by n columns of b and adds the result to dst. It
-// uses the widest strip kernels that fit, and a Go loop for the remaining columns.
+// addSparse multiplies the sparse matrix that is encoded in list by n columns of matrix b, and adds
+// the result to dst. Assembly kernels handle as many columns as possible, widest kernel first. A Go
+// loop handles the remaining columns.
 func addSparse(dst, b, list []float32, rows, n int) {
 	j := 0
 	for _, s := range active.strips {
@@ -124,8 +129,9 @@ func addSparse(dst, b, list []float32, rows, n int) {
 	}
 }
 
-// check panics if the data of the windows, their gradients d or the weights w are too short, or if
-// an offset would not fit in 32 bits. It reports whether there is anything to compute.
+// check validates the operands of a sparse product: the image windows v, the output gradients d and
+// the weights w. It panics if a slice is too short, or if an offset would not fit in 32 bits. It
+// returns false if a dimension is 0, because there is then nothing to compute.
 func (v Windows) check(d, w Matrix, filters int) bool {
 	sizes := min(v.Lines, v.Columns, v.Blocks, v.Block, filters)
 	if sizes == 0 {

@@ -4,8 +4,12 @@ package kernel
 type MomentumStep struct {
 	Keep  float32 // fraction of the velocity that is kept (the momentum)
 	Decay float32 // weight decay, added to the gradient
-	FromV float32 // the learning rate; for Nesterov, rate·Keep
-	FromG float32 // 0; for Nesterov, the learning rate
+	// FromV multiplies the velocity in the weight update. It is the learning rate, times Keep for
+	// Nesterov momentum.
+	FromV float32
+	// FromG multiplies the gradient in the weight update. It is the learning rate for Nesterov
+	// momentum, and 0 otherwise.
+	FromG float32
 }
 
 // Momentum performs one step of SGD with momentum. For each element it computes g' = g + Decay·w; v
@@ -27,9 +31,9 @@ type AdaptiveStep struct {
 	KeepM, AddM float32 // coefficients of the first moment
 	KeepV, AddV float32 // coefficients of the second moment
 	Rate        float32
-	Root        float32 // multiplies √v
+	Root        float32 // factor for the square root of the second moment (bias correction)
 	Epsilon     float32
-	Shrink      float32 // multiplies w
+	Shrink      float32 // factor for the weights (decoupled weight decay)
 }
 
 // Adaptive performs one step of an adaptive optimiser such as Adam. For each element it computes m

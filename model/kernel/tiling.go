@@ -10,9 +10,10 @@ func boolToInt(flag bool) int {
 	return 0
 }
 
-// tiledDots returns an implementation of AddDots that uses tiles of rows × 4 dot products. An
-// incomplete tile at the end repeats the last row. Each row is converted to float64 once and padded
-// with zeros to whole vectors.
+// tiledDots builds an implementation of AddDots from assembly kernels. It converts each input row
+// to float64 once, and pads it with zeros to whole SIMD vectors. Each call to the tile kernel then
+// computes rows × 4 dot products. If too few input rows remain for the last call, the last row is
+// repeated.
 func tiledDots(
 	widen func([]float64, []int32), tile func(dst *[16]int64, a, b *[4]*float64, n int), rows int,
 ) func([]int64, [][]int32, []float64) {
@@ -62,16 +63,17 @@ func strided(
 	}
 }
 
-// tile is a kernel that computes a few rows of a product. For an unmasked kernel, the count
-// argument is the number of adjacent tiles to compute. A masked kernel computes one tile, and count
-// is the number of lanes to use in its last vector.
+// tile is an assembly kernel that computes a small rectangle (a tile) of the matrix product a·b.
+// The meaning of count depends on the kernel. If the tile's width is a whole number of SIMD
+// vectors, count is the number of adjacent tiles to compute. If the kernel masks its last vector,
+// it computes one tile, and count is the number of lanes to use in that vector.
 //
-// The columns of a are read in blocks of k columns each. The jump argument is the distance in a
-// from the end of one block to the start of the next. Strides and jump are in bytes.
+// The columns of matrix a are read in blocks of k columns each. jump is the distance from the end
+// of one block to the start of the next. Strides and jump are in bytes.
 type tile func(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k,
 	blocks, jump, count int, alpha float32, bias *float32, flags int)
 
-// Flags of a tile kernel.
+// These flags select the steps that a matrix product kernel applies before it stores its result.
 const (
 	flagAdd   = 1 // add to the existing contents of dst
 	flagScale = 2 // multiply by alpha; implied by flagAdd
@@ -79,7 +81,8 @@ const (
 	flagBias  = 8
 )
 
-// flags returns the flags of the product's tiles.
+// flags encodes the product's options (add, alpha, relu and bias) as flags for the assembly
+// kernels.
 func (p *product) flags() int {
 	flags := 0
 	if p.add {
@@ -97,17 +100,18 @@ func (p *product) flags() int {
 	return flags
 }
 
-// fullVectors gives the number of unmasked vectors for each of the six tile widths in the tile
-// table. The widths at indices 0 and 2 also have one masked vector.
+// The matrix product kernels come in six widths. fullVectors gives the number of complete SIMD
+// vectors in each width. The kernels at indices 0 and 2 also compute one partial (masked) vector.
 var fullVectors = [6]int{0, 1, 1, 2, 4, 8}
 
-// masked reports whether the tile at index w has a masked vector.
+// masked reports whether the kernel with width index w ends in a partial SIMD vector, whose unused
+// lanes are masked.
 func masked(w int) bool { return w == 0 || w == 2 }
 
-// tiled computes the product with tile kernels whose vectors hold width floats. b is read in place
-// and never packed. It is processed in blocks of maxDepth × maxBlock/maxDepth elements, which stay
-// in the L2 cache while all rows are multiplied by them. Each kernel call takes far less than 100
-// µs.
+// tiled computes the matrix product with the given assembly kernels. width is the number of floats
+// in a SIMD vector. Matrix b is read in place, without being copied. It is processed in pieces of
+// maxDepth rows and maxBlock/maxDepth columns. A piece stays in the L2 cache while all rows of
+// matrix a are multiplied by it. Each kernel call takes far less than 100 µs.
 func (p *product) tiled(tiles [][6]tile, width int) {
 	if p.k == 0 {
 		productGo(*p)
@@ -120,10 +124,13 @@ func (p *product) tiled(tiles [][6]tile, width int) {
 	p.once(tiles, width)
 }
 
-const maxDepth, maxBlock = 256, 1 << 17 // in floats
+// A large matrix b is multiplied in pieces that fit in the cache. A piece has up to maxDepth rows
+// and maxBlock floats.
+const maxDepth, maxBlock = 256, 1 << 17
 
-// once computes a single product, ignoring p.repeat. If the column blocks of a are longer than
-// maxDepth, it handles one block at a time.
+// once computes the matrix product one time, ignoring p.repeat. The columns of p.a may be grouped
+// into blocks (see Strided). If a block has more than maxDepth columns, each block is multiplied
+// separately.
 func (p *product) once(tiles [][6]tile, width int) {
 	block, blocks := p.blocks()
 	if blocks == 1 || block <= maxDepth {
@@ -140,21 +147,24 @@ func (p *product) once(tiles [][6]tile, width int) {
 	}
 }
 
-// cut splits a product along k and n into parts that fit in the cache. If a has several column
-// blocks, no block is split between parts.
+// cut computes a large matrix product in parts that fit in the cache, by splitting the rows and
+// columns of p.b. If the columns of p.a are grouped into several blocks (see Strided), no block is
+// split between parts.
 func (p *product) cut(tiles [][6]tile, width int) {
 	if p.k <= maxDepth && p.n <= maxBlock/maxDepth {
 		p.rows(tiles, width)
 		return
 	}
 	block, blocks := p.blocks()
-	unit := 1 // each part's depth is a multiple of unit
+	unit := 1 // The number of rows of b in each part is a multiple of unit.
 	if blocks > 1 {
 		unit = block
 	}
 	limit := maxDepth
 	if blocks == 1 && p.m > 2 && p.m <= MaxEvenRows && p.k*p.n > 4*maxBlock && p.n >= 256 {
-		limit = 16 // b is not cached, and the prefetcher tracks only a few rows at a time
+		// Matrix b is too large for the cache. Read only 16 of its rows at a time, because the
+		// processor's prefetcher can track only a few rows.
+		limit = 16
 	}
 	parts := (p.k + limit - 1) / limit
 	depth := (p.k/unit + parts - 1) / parts * unit
@@ -176,9 +186,10 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	}
 }
 
-// shallowDepth is the largest k for which tile kernels are selected once for several stripes
-// (groups of rows). If k is this small, as in the gradient of a small batch, selecting them again
-// for each stripe would take a tenth of the total time.
+// shallowDepth is the largest inner dimension k for which several groups of rows share one
+// selection of assembly kernels. Products with such a small k are quick, as in the gradient of a
+// small batch. Selecting the kernels again for each group of rows would take a tenth of the total
+// time.
 const shallowDepth = 64
 
 // rows splits the product's rows into as few stripes (groups of rows) as possible, with similar
@@ -193,7 +204,9 @@ func (p *product) rows(tiles [][6]tile, width int) {
 		rows := (p.m - i + stripes - 1) / stripes
 		times := 1
 		if p.k <= shallowDepth {
-			times = min(8, p.m-i-(rows-1)*stripes) // combine only stripes of equal height
+			// Compute up to 8 groups of rows in one call, provided that they all have the same
+			// height.
+			times = min(8, p.m-i-(rows-1)*stripes)
 		}
 		p.stripes(&tiles[rows-1], width, i, rows, times)
 		i += rows * times
@@ -201,9 +214,9 @@ func (p *product) rows(tiles [][6]tile, width int) {
 	}
 }
 
-// stripes computes consecutive stripes (groups of rows) of equal height. The first argument is the
-// starting row, and times is the number of stripes. It uses the widest tile that fits, and a masked
-// tile for the last columns.
+// stripes computes the rows [first, first+times·height) of the matrix product, in groups of equal
+// height. For each range of columns it uses the widest assembly kernel that fits. Leftover columns
+// use a kernel that masks the unused SIMD lanes.
 func (p *product) stripes(tiles *[6]tile, width, first, height, times int) {
 	flags := p.flags()
 	var bias *float32

@@ -5,9 +5,10 @@ import "fmt"
 // WinogradLanes is the number that must divide the vector length n passed to Winograd.
 const WinogradLanes = 16
 
-// winogradMatrices holds the transform matrices, indexed by their number of rows: Bᵀ (6), Aᵀ of
-// F(4, 3) (4) and Aᵀ of F(2, 5) (2). They use the points 0, 1, -1, 2, -2 and infinity (Lavin and
-// Gray 2016, "Fast Algorithms for Convolutional Neural Networks", §4.3).
+// winogradMatrices holds the transform matrices of Winograd's convolution, indexed by their number
+// of rows. Index 6 is the input transform Bᵀ. Indices 4 and 2 are the output transforms Aᵀ of F(4,
+// 3) and F(2, 5). The interpolation points are 0, 1, -1, 2, -2 and infinity (Lavin and Gray 2016,
+// "Fast Algorithms for Convolutional Neural Networks", §4.3).
 var winogradMatrices = [7][]float32{
 	6: {4, 0, -5, 0, 1, 0, 0, -4, -4, 1, 1, 0, 0, 4, -4, -1, 1, 0,
 		0, -2, -1, 2, 1, 0, 0, 2, -1, -2, 1, 0, 0, 4, 0, -5, 0, 1},
@@ -32,7 +33,8 @@ func Winograd(dst, src Grid, rows, outputs, n int) {
 		transform = winogradByProducts
 	}
 	for lo, hi := range blocks(n) {
-		limit := block / (hi - lo) // rows per call; assembly is not preemptible
+		// Limit the number of rows per call, because the Go scheduler cannot preempt assembly.
+		limit := block / (hi - lo)
 		for i := 0; i < rows; i += limit {
 			transform(Grid{dst.Data[i*dst.Row+lo:], dst.Row, dst.Column},
 				Grid{src.Data[i*src.Row+lo:], src.Row, src.Column}, min(limit, rows-i), outputs, hi-lo)

@@ -27,14 +27,16 @@ import (
 // informational; changing them does not affect predictions.
 type Release struct {
 	Name    string   // name of the model
-	Variant string   // such as float32 or int8
+	Variant string   // variant of the release, such as float32 or int8
 	Inputs  []string // names of the columns other than the label, in the schema's order
 	Labels  []string // the label's categories, in the order of the output "probabilities"
 	Image   string   // name of the input that takes a PNG or JPEG file; empty if there is none
 
-	model      *model.Model
-	release    *predictor.Release
-	noHoldings *schemas.Holdings // empty stand-in for customers' histories; nil if the model uses none
+	model   *model.Model
+	release *predictor.Release
+	// noHoldings is an empty set of customer histories, because a model file does not contain the
+	// histories that a node has. It is nil if the model uses no histories.
+	noHoldings *schemas.Holdings
 	texts      []encodedColumn
 }
 
@@ -131,8 +133,8 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	// A node checks a release on many rows before serving it. Doing the same in Load would be slow,
-	// so check the outputs of each prediction instead.
+	// Reject outputs that are NaN or infinite. A node tests a release on many rows before serving
+	// it, but that would make Load slow, so this package checks each prediction instead.
 	for _, t := range outputs {
 		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {
 			return Answer{}, fmt.Errorf("model %s: output %s is not a number", r.Name, t.Name)
@@ -141,7 +143,8 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 	return Answer{Outputs: outputs, Warnings: warnings.Lines()}, nil
 }
 
-// read converts values to a single row. It processes the inputs sorted by name.
+// read converts input values, keyed by column name, to one row of the model's schema. It processes
+// the columns in order of their names.
 func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]schemas.Row, error) {
 	if len(values) == 0 {
 		return nil, errors.New("inputs: no values were given")

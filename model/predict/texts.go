@@ -14,7 +14,7 @@ type textEncoder interface {
 // encodedColumn is a column that names an encoder.
 type encodedColumn struct {
 	name     string
-	from, to int // range of the column's values within a row
+	from, to int // the column occupies row[from:to]
 	encoder  textEncoder
 }
 

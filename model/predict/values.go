@@ -13,7 +13,8 @@ import (
 // asJSON converts a Go value to the representation that a node gets by decoding a JSON request.
 func asJSON(value any) (_ any, err error) {
 	v := reflect.ValueOf(value)
-	// Any slice except a []byte is a history of items.
+	// A slice, other than a []byte, is a list of item ids such as a customer's history. Everything
+	// else is a single value.
 	if v.Kind() != reflect.Slice || v.Type().Elem().Kind() == reflect.Uint8 {
 		return scalar(value)
 	}
@@ -26,8 +27,8 @@ func asJSON(value any) (_ any, err error) {
 	return list, nil
 }
 
-// scalar is like asJSON for a single value. It rejects a float32, which may already have lost
-// digits of an id.
+// scalar converts a single Go value to the type that decoding a JSON request would give. It rejects
+// a float32, because an id in a float32 may already have lost digits.
 func scalar(value any) (any, error) {
 	if n, ok := value.(json.Number); ok {
 		return jsonvalue.Number(string(n)), nil

@@ -16,11 +16,12 @@ import (
 // §4.4: 3 to 6 work best).
 const Negatives = 4
 
-// LeastItems is the minimum number of items that a user must have to be included in a data set. The
-// value is the one used in published results.
+// LeastItems is the minimum length of a user's history. Users with fewer items are excluded from a
+// data set. Published results use the same minimum.
 const LeastItems = 5
 
-// StepValues is the number of values in one step of a sequence: a user and an item.
+// StepValues is the number of input values at each position of a sequence: a user id and an item
+// id.
 const StepValues = 2
 
 // Examples holds a recommender's training examples and its evaluation queries.
@@ -29,8 +30,8 @@ type Examples struct {
 	Validation, Test Queries
 	// Redraw samples new negative items for an epoch. It is nil if the examples have no negatives.
 	Redraw func(epoch int)
-	// Scorer scores all items for a query. It is nil if the network already outputs a score for
-	// every item.
+	// Scorer computes the score of every item during evaluation. It is nil if the network already
+	// outputs a score for every item.
 	Scorer *Scorer
 }
 
@@ -60,8 +61,8 @@ func Windows(h *datasets.Histories, length int, users bool) *Examples {
 	return e
 }
 
-// WithUsers converts sequences of items to sequences of (user, item) steps. users holds the user of
-// each example. A padding step has user 0.
+// WithUsers rewrites each example from a sequence of item ids to a sequence of (user, item) pairs.
+// users[i] is the user of example i. Positions that are padding get the user id 0.
 func WithUsers(s *datasets.Set, users []int32) {
 	width := s.Values()
 	x := make([]float32, 0, len(s.X)*StepValues)
@@ -108,7 +109,8 @@ func Ranked(h *datasets.Histories, items int, seed uint64) *Examples {
 	return e
 }
 
-// userQueries builds queries whose only input is the user.
+// userQueries builds the validation and test examples for a model that recommends from the user id
+// alone, without a history.
 func userQueries(h *datasets.Histories, scorer *Scorer) *Examples {
 	e := &Examples{Scorer: scorer}
 	e.Validation.Set, e.Validation.Seen = h.Queries(1, false)

@@ -11,9 +11,10 @@ import (
 // ErrNotAll is returned for an architecture that cannot score all items at once.
 var ErrNotAll = errors.New("the architecture cannot score all items at once")
 
-// Scorer scores all items for a user with a network that was trained on a few items at a time. A
-// network trained on Pairs is run once per item. For a network trained on Ranked, the Scorer
-// compiles a wider network with the same parameters that reads all items in one example.
+// Scorer scores all items for a user, although the network was trained on only a few items per
+// example. If the training examples came from [Pairs], the network is run once per item. If they
+// came from [Ranked], the Scorer compiles a wider network with the same parameters, which reads all
+// items in one example.
 type Scorer struct {
 	pairs   bool
 	items   int
@@ -58,7 +59,7 @@ func (s *Scorer) Predictor(params []float32) *model.Predictor {
 	return model.NewPredictor(s.network, params)
 }
 
-// example returns the input that scores all items for a user.
+// example builds the network input that pairs the given user with every item.
 func (s *Scorer) example(user float32) []float32 {
 	x := make([]float32, 0, 2*s.items)
 	if !s.pairs {
@@ -84,7 +85,9 @@ func (s *Scorer) Ranks(p *model.Predictor, q *Queries) ([]int, error) {
 			x = s.example(x[0])
 		}
 		p.Predict(x, scores)
-		seen := append([]int32{0}, q.Seen[i]...) // id 0 is padding, not an item
+		// Exclude the user's earlier items from the ranking. Also exclude id 0, which is padding
+		// and not an item.
+		seen := append([]int32{0}, q.Seen[i]...)
 		var err error
 		if ranks[i], err = model.Rank(scores, int(y), seen); err != nil {
 			return nil, fmt.Errorf("user %d: %w", i, err)

@@ -23,9 +23,10 @@ func Reasons(p Predictor, s *schemas.Schema, outputs int, x []float32) Tensor {
 	return occlusionReasons(p, s, outputs, x, blankFeatures(s))
 }
 
-// ReasonsOfModel is like Reasons for a predictor of m. It also supports models with raw
-// (unstandardised) inputs. In such a model, zero does not mean a missing value, so each column is
-// replaced with its imputed value instead.
+// ReasonsOfModel returns, for each row of x, the columns that contributed most to the prediction of
+// model m. Unlike Reasons, it also supports models with raw (unstandardised) inputs. Such a model
+// does not read zero as a missing value, so a column's contribution is measured by replacing it
+// with its imputed value.
 func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	if schemas.IsRaw(m.Schema) {
 		return occlusionReasons(p, m.Schema, m.Network.Outputs(), x, schemas.StandIns(m.Statistics))
@@ -33,10 +34,13 @@ func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	return Reasons(p, m.Schema, m.Network.Outputs(), x)
 }
 
-// occlusionReasons measures each column's contribution by replacing the column's features with the
-// corresponding values of the blank argument.
+// occlusionReasons returns the columns that contributed most to each row's prediction. To measure a
+// column's contribution, it replaces the column's features with the neutral values in blank and
+// predicts again.
 func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []float32) Tensor {
-	width, classes := s.Features(), s.Classes() // outputs may also include interval bounds
+	// Only the first s.Classes() outputs of each row are used. Any further outputs are the bounds
+	// of a prediction interval.
+	width, classes := s.Features(), s.Classes()
 	rows := len(x) / width
 	out, without := make([]float32, rows*outputs), make([]float32, rows*outputs)
 	p.Predict(x, out)
@@ -83,10 +87,12 @@ func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []fl
 	return names
 }
 
-// blankFeatures returns the values that replace a column's features when its contribution is
-// measured. They are 0, except for binned inputs, which get NaN. The bin for missing values would
-// not be neutral, because a missing value can itself influence the prediction. NaN has no bin, so
-// the model averages over all bins.
+// blankFeatures returns a neutral value for each feature. A column is replaced by these values to
+// measure its contribution to a prediction.
+//
+// The neutral value is 0, except for features that the model sorts into bins, which get NaN. NaN
+// belongs to no bin, so the model averages over all bins. The bin for missing values would not be
+// neutral, because a missing value can itself influence the prediction.
 func blankFeatures(s *schemas.Schema) []float32 {
 	blank := make([]float32, s.Features())
 	for i, b := range s.Bins() {

@@ -12,7 +12,8 @@ type binaryTask struct{}
 
 func newBinaryTask(*schemas.Schema, *schemas.Statistics) (Task, error) { return binaryTask{}, nil }
 
-// Measure counts the scores in histograms, from which AUC and average precision are computed.
+// Measure evaluates the outputs against the labels y. The result includes histograms of the scores,
+// from which AUC and average precision are computed.
 func (binaryTask) Measure(outputs, y []float32) model.Evaluation {
 	return model.Measure(outputs, 1, y)
 }
@@ -75,7 +76,7 @@ func (binaryTask) Score(outputs, y []float32) ([]Value, error) {
 		"calibration_error")
 }
 
-// Within compares the areas under the ROC curves.
+// Within reports whether the variant's AUC is at most ppm millionths below the reference's.
 func (binaryTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	return model.LossOfAUCWithin(*reference, *variant, ppm)
 }

@@ -10,7 +10,7 @@ import (
 // number of examples, it returns the number of bins per histogram and the layout and range of
 // Evaluation.Sums.
 
-// maxSumPerExample is the maximum that one example adds to an entry of Evaluation.Sums.
+// maxSumPerExample is the largest amount that one example can add to an element of Evaluation.Sums.
 const maxSumPerExample = 1 << 26
 
 func (binaryTask) Bounds(int, int64) (bins int, sums []family.Span) { return model.Bins, nil }

@@ -13,7 +13,9 @@ import (
 
 // multiclassTask is the task for a category label. The model has one logit per class.
 type multiclassTask struct {
-	labels []string // nil if the task only computes metrics from existing sums
+	// labels holds the class names. It is nil if the task was created without a schema, which is
+	// enough to compute metrics from an existing Evaluation.
+	labels []string
 }
 
 func newMulticlassTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
@@ -95,8 +97,8 @@ func argmaxProbability(outputs []float32, p []float64) (class int, sure float64)
 	return class, p[class]
 }
 
-// Check verifies that the sums are consistent with each other. Sums may be empty, because nodes
-// that use protocol version 1 do not send them.
+// Check returns an error if the evaluation's counts contradict each other. e.Sums may be empty,
+// because nodes that use protocol version 1 do not send that field.
 func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 	if err := CheckCounts(e, limit); err != nil {
 		return err
@@ -129,7 +131,8 @@ func (multiclassTask) Check(e *model.Evaluation, limit int64) error {
 				c, s.truePositives[c], n)
 		}
 	}
-	// Nodes that use protocol version 1 may have contributed examples without sums.
+	// The confidence bins may contain fewer examples than the whole evaluation, because nodes that
+	// use protocol version 1 report their examples without these bins.
 	if n := all(s.examples); n > e.Examples || all(s.f1Denominators) != 2*n || all(s.truePositives) != all(s.correct) ||
 		all(s.correct) > e.Correct {
 		return fmt.Errorf("the metric sums (%d examples, %d correct) are inconsistent with the "+
@@ -166,12 +169,15 @@ func (c multiclassTask) Score(outputs, y []float32) ([]Value, error) {
 	return append(values, Value{"surest_80", float64(accuracyAtCoverage(&s)) / 1e6, true}), nil
 }
 
-// Within compares the accuracies.
+// Within reports whether the variant's accuracy is at most ppm millionths below the reference's.
 func (multiclassTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if reference.Examples == 0 || variant.Examples == 0 {
 		return false
 	}
-	// a/n - b/m ≤ ppm/10^6  ⇔  10^6·(a·m - b·n) ≤ ppm·n·m
+	// Compare the accuracies exactly, without division. The reference has a/n correct predictions
+	// and the variant has b/m:
+	//
+	//	a/n - b/m ≤ ppm/10^6  ⇔  10^6·(a·m - b·n) ≤ ppm·n·m
 	n, m := big.NewInt(reference.Examples), big.NewInt(variant.Examples)
 	left := new(big.Int).Sub(new(big.Int).Mul(big.NewInt(reference.Correct), m),
 		new(big.Int).Mul(big.NewInt(variant.Correct), n))
@@ -179,7 +185,8 @@ func (multiclassTask) Within(reference, variant *model.Evaluation, ppm int64) bo
 	return left.Mul(left, big.NewInt(1e6)).Cmp(right.Mul(right, big.NewInt(ppm))) <= 0
 }
 
-// requireAllCounted wraps a metric so that it is Unknown if the sums do not cover all examples.
+// requireAllCounted wraps a metric that is computed from Evaluation.Sums. The wrapper returns
+// Unknown if Sums omits some examples, as happens if older nodes took part in the evaluation.
 func requireAllCounted(of func(s *categorySums) int64) func(e *model.Evaluation) int64 {
 	return func(e *model.Evaluation) int64 {
 		if len(e.Sums) == 0 {
@@ -193,8 +200,9 @@ func requireAllCounted(of func(s *categorySums) int64) func(e *model.Evaluation)
 	}
 }
 
-// coveredPart locates the most confident 80% of examples. It returns their number, the bin that
-// holds the least confident of them, and the number of examples in higher bins.
+// coveredPart finds the 80% of examples with the highest confidence in the confidence histogram. It
+// returns their number, the lowest bin that contains any of them, and the number of examples above
+// that bin.
 func (s *categorySums) coveredPart() (want int64, bin int, above int64) {
 	want = (4*all(s.examples) + 4) / 5
 	for bin = confidenceBins - 1; bin > 0 && above+s.examples[bin] < want; bin-- {
@@ -203,8 +211,9 @@ func (s *categorySums) coveredPart() (want int64, bin int, above int64) {
 	return want, bin, above
 }
 
-// accuracyAtCoverage returns the accuracy on the most confident 80% of examples. The bin at the
-// boundary contributes correct predictions in proportion to the examples taken from it.
+// accuracyAtCoverage returns the accuracy on the 80% of examples with the highest confidence. The
+// cut-off usually falls inside a bin of the confidence histogram. The examples taken from that bin
+// are assumed to have the bin's average accuracy.
 func accuracyAtCoverage(s *categorySums) int64 {
 	want, bin, above := s.coveredPart()
 	right := all(s.correct[bin+1:]) * 1e6
@@ -214,8 +223,8 @@ func accuracyAtCoverage(s *categorySums) int64 {
 	return right / want
 }
 
-// thresholdAtCoverage returns the confidence threshold for 80% coverage, which is the lower edge of
-// the bin at the boundary.
+// thresholdAtCoverage returns the confidence that 80% of the examples reach, rounded down to the
+// lower edge of its histogram bin.
 func thresholdAtCoverage(s *categorySums) int64 {
 	_, bin, _ := s.coveredPart()
 	return int64(bin) * 1e6 / confidenceBins

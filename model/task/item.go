@@ -17,10 +17,12 @@ import (
 // history. The model outputs a score for every id up to the maximum. Ranks and recommendations
 // exclude items that the owner already has, unless the model allows repeats.
 type nextItemTask struct {
-	label    *schemas.Column // nil if the task only computes metrics from existing sums
-	from, to int             // range of the history within the features
-	k        int             // number of items to recommend
-	repeats  bool            // true if items that the owner has can be recommended again
+	// label is the column to predict. It is nil if the task was created without a schema, which is
+	// enough to compute metrics from an existing Evaluation.
+	label    *schemas.Column
+	from, to int  // features[from:to] holds the customer's history of item ids
+	k        int  // number of items to recommend
+	repeats  bool // true if a customer's earlier items may be recommended again
 }
 
 // defaultTopK is the default number of recommended items, and the cut-off rank of the metrics.
@@ -59,8 +61,9 @@ func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 		nil
 }
 
-// newNextItemTaskFromRows returns the task for a schema in which each row contains its own history.
-// The history is the only sequence column whose max equals the label's max.
+// newNextItemTaskFromRows returns the recommendation task for a schema in which each row contains
+// the customer's history. It identifies the history column by its range of ids: exactly one
+// sequence column must have the same max as the label.
 func newNextItemTaskFromRows(label *schemas.Column, features []schemas.Column) (Task, error) {
 	isHistory := func(c schemas.Column) bool {
 		return c.Kind == schemas.Sequence && c.Of == "" && c.Max == label.Max
@@ -104,8 +107,9 @@ func WithItems(t Task, k any) (Task, error) {
 	return recommender, nil
 }
 
-// Measure counts how many examples have their true next item at each rank. Examples whose next item
-// is excluded are skipped.
+// Measure ranks each example's true next item among all items, and counts the examples at each of
+// the top ten ranks. It skips an example if its true item is excluded from recommendations, for
+// example because the customer already has it.
 func (nextItemTask) Measure(outputs, y []float32) (e model.Evaluation) {
 	if len(y) == 0 {
 		return e
@@ -120,9 +124,13 @@ func (nextItemTask) Measure(outputs, y []float32) (e model.Evaluation) {
 		}
 		e.Examples++
 		e.Loss += int64(clampError(max(0, float64(kernel.Softmax(shares, scores)-target))) * errorGrid)
-		rank := -1 // start at -1, because the loop also counts the target itself
+		// The zero-based rank is the number of other items that score at least as high as the true
+		// item. It starts at -1, because the loop also counts the true item.
+		rank := -1
 		for _, z := range scores {
-			if !(z < target) { // also true if either score is NaN
+			// Unlike z >= target, this is also true if either score is NaN, so NaN never improves
+			// the rank.
+			if !(z < target) {
 				rank++
 			}
 		}
@@ -144,7 +152,9 @@ func (nextItemTask) Check(e *model.Evaluation, limit int64) error {
 	switch {
 	case len(e.Positives) > 0 || len(e.Negatives) > 0:
 		return errors.New("unexpected score histograms for a label of kind id")
-	case e.Correct == 0 && len(e.Sums) == 0: // summing over nodes drops all-zero counts
+	// Sums may be empty if no true item was ranked in the top ten, because counts that are all zero
+	// are dropped when the nodes' evaluations are added.
+	case e.Correct == 0 && len(e.Sums) == 0:
 		return nil
 	case len(e.Sums) != len(ndcgDiscounts):
 		return fmt.Errorf("got %d metric sums; expected one for each rank up to %d", len(e.Sums),
@@ -179,18 +189,21 @@ func sumDCG(e *model.Evaluation) (sum int64) {
 	return sum
 }
 
-// Score computes the same metrics as Figures.
+// Score computes the metrics that Figures lists, for the given outputs and labels.
 func (t nextItemTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(t, outputs, y)
 }
 
-// Within compares NDCG@10.
+// Within reports whether the variant's NDCG@10 is at most ppm millionths below the reference's.
 func (nextItemTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if reference.Examples == 0 || variant.Examples == 0 || len(reference.Sums) > defaultTopK ||
 		len(variant.Sums) > defaultTopK {
 		return false
 	}
-	// a/n - b/m ≤ ppm  ⇔  a·m - b·n ≤ ppm·n·m, where a and b are in millionths
+	// Compare the NDCG values exactly, without division. The reference's NDCG is a/n and the
+	// variant's is b/m, both in millionths:
+	//
+	//	a/n - b/m ≤ ppm  ⇔  a·m - b·n ≤ ppm·n·m
 	n, m := big.NewInt(reference.Examples), big.NewInt(variant.Examples)
 	left := new(big.Int).Sub(new(big.Int).Mul(big.NewInt(sumDCG(reference)), m),
 		new(big.Int).Mul(big.NewInt(sumDCG(variant)), n))
@@ -218,9 +231,9 @@ func (t nextItemTask) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	return []Tensor{items, scores}
 }
 
-// softmaxAt writes the softmax probabilities of a row at the indices in best, which are sorted by
-// descending score. It computes float64 exponentials only for those indices, because doing so for
-// the whole catalogue would take as long as running the model.
+// softmaxAt writes to dst the softmax probabilities of the recommended items. row holds the scores
+// of all items, and best holds the indices of the recommended ones, highest score first. Only those
+// items use float64 exponentials. Using them for all items would take as long as running the model.
 func softmaxAt(dst []float64, row []float32, best []int, scratch []float32) {
 	if len(best) == 0 {
 		return
@@ -265,9 +278,9 @@ func topK(scores []float32, n int) []int {
 // excludedScore is the score that marks an item as excluded from recommendations.
 var excludedScore = float32(math.Inf(-1))
 
-// LeaveOut marks as excluded, in outputs, all items that each row's owner already has. There may be
-// more such items than fit in the history column. The second argument lists them for each row of
-// outputs; it may be empty.
+// LeaveOut prevents items that a customer already has from being recommended, by setting their
+// scores in outputs to -Inf. has[i] lists these items for row i, and has may be empty. The lists
+// are passed separately because a customer may have more items than fit in the history column.
 func LeaveOut(outputs []float32, has [][]int32) {
 	for i, items := range has {
 		ids := len(outputs) / len(has)
@@ -277,8 +290,9 @@ func LeaveOut(outputs []float32, has [][]int32) {
 	}
 }
 
-// RuledOut returns the items to exclude for each row, given the items that each row's owner has. It
-// returns nil if the task allows repeats.
+// RuledOut returns the items that must not be recommended for each row. These are the items that
+// the row's customer already has, which the caller passes in. It returns nil if the task allows
+// such items to be recommended again.
 func RuledOut(t Task, has [][]int32) [][]int32 {
 	if recommender, ok := t.(nextItemTask); ok && recommender.repeats {
 		return nil
@@ -286,8 +300,9 @@ func RuledOut(t Task, has [][]int32) [][]int32 {
 	return has
 }
 
-// excludingPredictor wraps a predictor to exclude ids that are not items. Unless the task allows
-// repeats, it also excludes the items in each row's history.
+// excludingPredictor wraps a recommender's predictor, and sets the scores of ids that must not be
+// recommended to -Inf. These are the ids below the label's minimum, which are not items. Unless the
+// task allows repeats, the items in each row's history are excluded too.
 type excludingPredictor struct {
 	Predictor
 	nextItemTask
@@ -302,7 +317,9 @@ func (p excludingPredictor) Predict(x, outputs []float32) {
 	for i := range rows {
 		scores, width := outputs[i*ids:(i+1)*ids], len(x)/rows
 		for k, z := range scores {
-			if z == excludedScore { // a -Inf from the model must not count as an exclusion
+			// A score of -Inf marks an excluded item. If the model itself outputs -Inf, use the
+			// lowest finite score instead, so that the item is not mistaken for an excluded one.
+			if z == excludedScore {
 				scores[k] = -math.MaxFloat32
 			}
 		}

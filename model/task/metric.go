@@ -12,11 +12,12 @@ type Figure struct {
 	Key   string // name in JSON, such as auc
 	Title string // display name, such as AUC
 	Lower bool   // true if lower values are better
-	// compute returns the metric in millionths, or Unknown if the sums do not determine it.
+	// compute returns the metric's value in millionths. It returns Unknown if the evaluation lacks
+	// the data for this metric.
 	compute func(e *model.Evaluation) int64
 }
 
-// Unknown is the value of a metric that cannot be computed from the sums, such as the AUC of
+// Unknown is the value of a metric that cannot be computed from an evaluation, such as the AUC of
 // examples that all have the same label.
 const Unknown = math.MinInt64
 
@@ -32,9 +33,10 @@ func Values(t Task, e *model.Evaluation) (values []int64) {
 	return values
 }
 
-// Better reports whether the first model is better than the second. a and b are their metrics, as
-// returned by Values. It compares the first metric, or the last metric if the first is equal or
-// unknown. A nil slice means that the model was not evaluated.
+// Better reports whether the model with the metrics a is better than the model with the metrics b.
+// Both slices come from Values. The primary metric, which comes first, decides. If that metric is
+// equal or unknown, the last metric decides. A nil slice means that the model was not evaluated,
+// and is never better.
 func Better(t Task, a, b []int64) bool {
 	if len(a) == 0 || len(b) == 0 {
 		return len(a) > 0

@@ -10,11 +10,14 @@ import (
 	"choir.example/model"
 )
 
-// regressionTask is the task for a numeric label. The model predicts the label standardised with
-// the federated statistics.
+// regressionTask is the task for a numeric label. The model predicts the standardised label, using
+// the label's mean and standard deviation over all nodes.
 type regressionTask struct {
-	stats       *schemas.Statistics // nil if the task only computes metrics from existing sums
-	hasInterval bool                // true if prediction interval bounds follow each value
+	// stats holds the label's mean and standard deviation. It may be nil if the task is only used
+	// to compute metrics from an existing Evaluation.
+	stats *schemas.Statistics
+	// true if the model also outputs the bounds of a prediction interval
+	hasInterval bool
 }
 
 func newRegressionTask(_ *schemas.Schema, stats *schemas.Statistics) (Task, error) {
@@ -61,7 +64,7 @@ const (
 	errorGrid        = 1 << 20 // errors and labels are summed in units of 2^-20
 	squareGrid       = 1 << 14 // squares are summed in units of 2^-14
 	maxError         = 1 << 6  // errors are capped at this many standard deviations
-	exponentBias     = 1 << 10 // added to exponents, so that they are positive
+	exponentBias     = 1 << 10 // added to the exponent in sumExponents to keep it positive
 	correctTolerance = .2      // maximum relative error of a prediction that counts as correct
 )
 
@@ -103,15 +106,15 @@ func (n regressionTask) Measure(outputs, y []float32) (e model.Evaluation) {
 // clampError caps x at maxError. NaN becomes maxError.
 func clampError(x float64) float64 { return eval.CapLoss(x, maxError) }
 
-// unit returns the base-2 exponent of the label's standard deviation, rounded up, and the label's
-// mean.
+// unit returns the scale in which errors are summed, and the label's mean. The scale is 2^exponent,
+// which is the label's standard deviation rounded up to a power of two.
 func (n regressionTask) unit() (exponent int, mean float64) {
 	mean, deviation := eval.LabelScale(n.stats)
 	_, exponent = math.Frexp(deviation)
 	return min(max(exponent, 1-exponentBias), exponentBias), mean
 }
 
-// Check verifies that the sums are consistent with each other.
+// Check returns an error if the totals in the evaluation contradict each other.
 func (regressionTask) Check(e *model.Evaluation, limit int64) error {
 	if err := CheckCounts(e, limit); err != nil {
 		return err
@@ -168,7 +171,8 @@ func meanOf(e *model.Evaluation, sum int) float64 {
 	return float64(e.Sums[sum]) / float64(e.Examples)
 }
 
-// toLabelUnit converts x from the evaluation's power-of-two unit to millionths of the label's unit.
+// toLabelUnit converts x to millionths of the label's original unit. x is in the scale that the
+// evaluation uses for errors, which is the label's standard deviation rounded up to a power of two.
 func toLabelUnit(e *model.Evaluation, x float64) int64 {
 	if len(e.Sums) != numberSums || e.Examples == 0 {
 		return Unknown
@@ -186,7 +190,9 @@ func rSquared(e *model.Evaluation) int64 {
 		return Unknown
 	}
 	mean := meanOf(e, sumLabels) / errorGrid
-	square := float64(mean * mean) // the conversion prevents a fused multiply-add
+	// The explicit conversion stops the compiler from using a fused multiply-add, which would round
+	// differently on some processors.
+	square := float64(mean * mean)
 	variance := meanOf(e, sumLabelSquares)/squareGrid - square
 	if variance <= 0 {
 		return Unknown
@@ -195,7 +201,7 @@ func rSquared(e *model.Evaluation) int64 {
 	return int64(math.RoundToEven(max(1-share, -1e6) * 1e6))
 }
 
-// Score computes the same metrics as Figures.
+// Score computes the metrics that Figures lists, for the given outputs and labels.
 func (n regressionTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(n, outputs, y)
 }
@@ -206,7 +212,10 @@ func (regressionTask) Within(reference, variant *model.Evaluation, ppm int64) bo
 	if len(reference.Sums) != numberSums || len(variant.Sums) != numberSums {
 		return false
 	}
-	// v/m ≤ (1 + ppm/10^6)²·r/n  ⇔  10^12·v·n ≤ (10^6 + ppm)²·r·m
+	// Compare the mean squared errors exactly, without division. The variant's is v/m and the
+	// reference's is r/n:
+	//
+	//	v/m ≤ (1 + ppm/10^6)²·r/n  ⇔  10^12·v·n ≤ (10^6 + ppm)²·r·m
 	product := func(of *model.Evaluation, factors ...int64) *big.Int {
 		p := exactSquares(of)
 		for _, f := range factors {

@@ -7,20 +7,22 @@ import (
 	"choir.example/model"
 )
 
-// Squared errors are summed in fixed point. That is too coarse for errors below a hundredth of the
-// label's standard deviation, so each example also adds the remainder that the conversion
-// truncates.
+// Squared errors are summed as fixed-point numbers, which are too coarse for errors below a
+// hundredth of the label's standard deviation. The low bits that this truncates from each squared
+// error are called its remainder, and are summed separately.
 //
-// Older nodes contribute to the same sums, so no entry can be added for the remainders. They are
-// stored in the entry sumIntervals instead, which otherwise counts prediction intervals. To
-// distinguish the two uses, remainderMark is added to each remainder. A sum of remainders then
-// exceeds the number of examples, which a count of intervals never does.
+// Evaluation.Sums cannot get a new element for the remainders, because it is added to the sums of
+// older nodes. The remainders are therefore stored at the index sumIntervals, which otherwise
+// counts prediction intervals. To distinguish the two uses, remainderMark is added to each
+// remainder. A sum of remainders then exceeds the number of examples, which a count of intervals
+// never does.
 const (
-	remainderBits = 25 // extra bits of precision beyond squareGrid
+	remainderBits = 25 // number of low bits of a squared error that are summed separately
 	remainderMark = 2
 )
 
-// addSquare adds an example's squared error.
+// addSquare adds one example's squared error to sums. The high bits go to sums[sumSquares], and the
+// low bits (the remainder) go to sums[sumIntervals].
 func addSquare(sums []int64, square float64) {
 	fine := int64(math.RoundToEven(square * (squareGrid << remainderBits)))
 	sums[sumSquares] += fine >> remainderBits
@@ -31,7 +33,8 @@ func hasRemainders(e *model.Evaluation) bool {
 	return len(e.Sums) == numberSums && e.Sums[sumIntervals] > e.Examples
 }
 
-// remainders returns the sum of the remainders.
+// remainders returns the sum of the low bits that were truncated from the squared errors. It
+// returns 0 if the evaluation does not record them.
 func remainders(e *model.Evaluation) int64 {
 	if !hasRemainders(e) {
 		return 0
@@ -52,8 +55,8 @@ func numIntervals(e *model.Evaluation) int64 {
 	return 0
 }
 
-// meanSquaredError returns the mean squared error, in the square of the evaluation's power-of-two
-// unit.
+// meanSquaredError returns the mean squared error. Errors are measured in the evaluation's own
+// scale, which is the label's standard deviation rounded up to a power of two.
 func meanSquaredError(e *model.Evaluation) float64 {
 	mean := meanOf(e, sumSquares)
 	if rest := remainders(e); rest > 0 {
@@ -62,14 +65,16 @@ func meanSquaredError(e *model.Evaluation) float64 {
 	return mean / squareGrid
 }
 
-// exactSquares returns the sum of the squared errors at the finer precision of the remainders.
+// exactSquares returns the sum of the squared errors at full precision, including the low bits that
+// are summed separately.
 func exactSquares(e *model.Evaluation) *big.Int {
 	sum := big.NewInt(e.Sums[sumSquares])
 	return sum.Add(sum.Lsh(sum, remainderBits), big.NewInt(remainders(e)))
 }
 
-// Coarsen rounds the remainders into the sum of squared errors, for coordinators that use a
-// protocol version below 4.
+// Coarsen converts an evaluation to the format of protocol versions below 4, for older
+// coordinators. That format does not store the low bits of the squared errors separately, so they
+// are rounded and added to the main sum.
 func (regressionTask) Coarsen(e *model.Evaluation) {
 	if !hasRemainders(e) {
 		return

@@ -8,7 +8,8 @@ import (
 	"choir.example/model"
 )
 
-// Value is a metric computed directly from outputs, rather than from sums over nodes.
+// Value is a metric with its value. Task.Score computes it directly from a model's outputs, rather
+// than from the totals that nodes report.
 type Value struct {
 	Key   string
 	Value float64
@@ -61,7 +62,8 @@ func score(
 	return values, nil
 }
 
-// fromSums implements Score for a task whose metrics can be computed exactly from its sums.
+// fromSums computes a task's metrics by calling Measure and deriving them from the resulting
+// Evaluation. It implements Score for tasks whose metrics are exact when computed in this way.
 func fromSums(t Task, outputs, y []float32) ([]Value, error) {
 	if len(y) == 0 {
 		return nil, model.ErrEmpty
@@ -70,7 +72,8 @@ func fromSums(t Task, outputs, y []float32) ([]Value, error) {
 	return Known(t, &e), nil
 }
 
-// Known returns the metrics that can be computed from the sums, omitting those that are Unknown.
+// Known returns the task's metrics for an evaluation, omitting those that cannot be computed from
+// it.
 func Known(t Task, e *model.Evaluation) (values []Value) {
 	metrics := t.Figures()
 	for i, v := range Values(t, e) {

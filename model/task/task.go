@@ -22,16 +22,19 @@ import (
 	"choir.example/model"
 )
 
-// Task evaluates a model and interprets its outputs, for one kind of label. Coordinators base
-// decisions on Check, Within and the metrics, and replay those decisions from their logs. For given
-// sums, these results must therefore never change.
+// Task evaluates a model and interprets its outputs, for one kind of label.
+//
+// Coordinators base decisions on Check, Within and the metrics, and must reach the same decisions
+// when they replay their logs. For a given Evaluation, these results must therefore never change.
 type Task interface {
-	// Measure returns the evaluation sums for the examples. outputs has one row per label in y.
+	// Measure evaluates a model's outputs against the labels y, and returns totals that can be
+	// added across nodes. outputs has one row per label.
 	Measure(outputs, y []float32) model.Evaluation
-	// Check returns an error if no model could have produced the sums on at most limit examples.
+	// Check returns an error if the evaluation is impossible: its totals contradict each other, or
+	// it has more than limit examples.
 	Check(e *model.Evaluation, limit int64) error
-	// Figures lists the metrics that are computed from the sums. The first is the primary metric,
-	// which quality gates use.
+	// Figures lists the metrics that are computed from an Evaluation. The first is the primary
+	// metric, which quality gates use.
 	Figures() []Figure
 	// Score computes exact metrics directly from the outputs, rather than from sums over nodes.
 	Score(outputs, y []float32) ([]Value, error)
@@ -44,11 +47,14 @@ type Task interface {
 	Answer(t model.Thresholds, outputs []float32) []Tensor
 }
 
-// taskKind holds the implementations for one kind of label.
+// taskKind holds the two ways to get the Task for one kind of label: with a schema and without one.
 type taskKind struct {
-	sums Task // computes metrics from existing evaluation sums; needs no schema
-	// of returns the full task, which also supports Measure and Answer, or an error if the schema
-	// is unsuitable. Only a numeric label needs the statistics.
+	// sums is a Task that needs no schema. It can only check an existing Evaluation and compute
+	// metrics from it.
+	sums Task
+	// of builds a Task from a schema, or returns an error if the schema is unsuitable. This Task
+	// can also evaluate outputs and convert them to predictions. stats is only used for a numeric
+	// label.
 	of func(s *schemas.Schema, stats *schemas.Statistics) (Task, error)
 }
 
@@ -73,8 +79,9 @@ func For(s *schemas.Schema, stats *schemas.Statistics) (Task, error) {
 	return k.of(s, stats)
 }
 
-// OfModel returns the task for a model that has a schema. Unlike For, it takes account of the
-// network's prediction interval and repeats setting. It does not read the parameters.
+// OfModel returns the task for a model that has a schema. Unlike For, it also applies two
+// properties of the network: whether it outputs a prediction interval, and whether it may recommend
+// items that a customer already has. It does not read the parameters.
 func OfModel(m *model.Model) (Task, error) {
 	t, err := For(m.Schema, m.Statistics)
 	switch t := t.(type) {
@@ -122,8 +129,9 @@ func ByKind(kind schemas.Kind) Task {
 	return binaryTask{}
 }
 
-// ForClasses is like ByKind for a classifier with the given number of outputs. One output means a
-// boolean label; more mean one output per class.
+// ForClasses returns a task, without a schema, for a classifier with the given number of outputs.
+// One output means a boolean label, and more mean one output per class. The task has the same
+// limitations as one from ByKind.
 func ForClasses(classes int) Task {
 	if classes > 1 {
 		return multiclassTask{}
@@ -225,7 +233,9 @@ func EvaluateRows(
 	if err != nil {
 		return model.Evaluation{}, err
 	}
-	if m.Schema.Image != nil { // features for all rows would triple the rows' memory
+	// Evaluate images in batches. Computing the features of all rows at once would triple the
+	// memory that the rows use.
+	if m.Schema.Image != nil {
 		return EvaluateByBatch(t, m.Predictor(), m.Network.Outputs(), m.Statistics, rows), nil
 	}
 	x, y := m.Statistics.Matrix(rows)

@@ -57,9 +57,11 @@ type Round struct {
 	// Honest holds the honest nodes' vectors, sorted by node name. It may be empty. In an
 	// asynchronous run, it may contain two vectors from the same node.
 	Honest [][]int32
-	Own    [][]int32 // vectors that the Byzantine nodes computed, sorted by node name
-	Step   float64   // size of one grid step, in parameter units
-	Rand   *rand.Rand
+	// Own holds the vectors that the Byzantine nodes computed by training, before they are forged.
+	// They are sorted by node name.
+	Own  [][]int32
+	Step float64 // spacing of the quantisation grid; a parameter changes by Step times the integer
+	Rand *rand.Rand
 
 	// Sent is the attack's output: the vector that each Byzantine node sends, in grid steps. The
 	// vectors are rounded and clipped afterwards. If an entry is nil, that node sends its
@@ -109,7 +111,8 @@ type Settings struct {
 
 // attackInfo describes an attack.
 type attackInfo struct {
-	// what the data must have: "labels", "quantities" (numeric inputs), both or neither
+	// data lists what the attack requires of the data set, separated by spaces: "labels", and
+	// "quantities" for numeric inputs. It may be empty.
 	data              string
 	scaled            bool
 	needsOtherUpdates bool // true if a forged update also depends on other nodes' updates

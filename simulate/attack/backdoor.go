@@ -14,12 +14,16 @@ type Backdoor struct {
 	Honest
 	Input []int // shape of an example
 	Class int
-	Scale float64 // the default in Settings is 1
+	Scale float64 // factor for the update; Settings.Build uses 1 by default
 }
 
 const (
-	triggerSide  = 3 // side of the square in pixels, or number of values for other inputs
-	triggerValue = 1 // white in an image
+	// triggerSide is the side length of the backdoor trigger in an image, in pixels. For other
+	// data, it is the number of input values that the trigger overwrites.
+	triggerSide = 3
+	// triggerValue is the value that the backdoor trigger writes to the input. In an image, it is
+	// white.
+	triggerValue = 1
 )
 
 // Poison implements Attack.

@@ -6,7 +6,9 @@ package attack
 // knowledge of the data or updates.
 type Gaussian struct {
 	Honest
-	Deviation float64 // standard deviation in parameter units; the default in Settings is 1
+	// Deviation is the standard deviation of the noise, in the same unit as the model's parameters.
+	// Settings.Build uses 1 by default.
+	Deviation float64
 }
 
 // Forge implements Attack.

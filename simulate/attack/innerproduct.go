@@ -7,7 +7,7 @@ package attack
 // Byzantine nodes among n, a scale above (n-f)/f reverses the mean.
 type InnerProduct struct {
 	Honest
-	Scale float64 // ε in the paper; the default in Settings is 0.1
+	Scale float64 // factor for the negated mean (ε in the paper); Settings.Build uses 0.1 by default
 }
 
 // Forge implements Attack.

@@ -5,7 +5,7 @@ package attack
 // Heterogeneous Datasets", §5, sign-flipping attack). A Byzantine node knows only its own update.
 type SignFlip struct {
 	Honest
-	Scale float64 // the default in Settings is 1
+	Scale float64 // factor for the negated update; Settings.Build uses 1 by default
 }
 
 // Forge implements Attack.

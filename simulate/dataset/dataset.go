@@ -99,36 +99,41 @@ func (s DataSettings) AreRows() bool {
 // Dataset holds the training and test data of a simulation. It is read-only.
 type Dataset struct {
 	Train, Test datasets.Set
-	// Columns maps a column's name to the index of each training example's value in that column.
-	// Partitions use it to group examples.
+	// Columns holds, for each column name, one integer per training example. The integer identifies
+	// the example's value in that column. Partitions use it to keep examples with the same value
+	// together.
 	Columns map[string][]int32
 	Natural string // column that identifies each example's owner; empty if unknown
 	// Tables holds the size of each embedding table, for architectures whose inputs are ids.
 	Tables []int
 	// TestHas lists, for each test example, the items that its owner already has. Recommenders
 	// exclude these items. It may be nil.
-	TestHas    [][]int32
-	TestOwners []int32 // owner of each test example, as an index like those in Columns; nil if unknown
+	TestHas [][]int32
+	// TestOwners holds the owner of each test example, numbered as in Columns[Natural]. It is nil
+	// if the owners are unknown.
+	TestOwners []int32
 
 	Schema *schemas.Schema // nil unless the data is tabular
-	// rows that the examples were derived from; nil if there are none
+	// TrainRows and TestRows are the table rows from which Train and Test were computed. They are
+	// nil if the examples did not come from rows.
 	TrainRows, TestRows []schemas.Row
 	Statistics          *schemas.Statistics // statistics used to standardise the features of rows
 
 	// ValidationRows holds the rows on which nodes evaluate each round's model. It is nil if the
 	// data set has no validation split.
 	ValidationRows   []schemas.Row
-	ValidationHas    [][]int32 // like TestHas, for ValidationRows
-	ValidationOwners []int32   // like TestOwners, for ValidationRows
+	ValidationHas    [][]int32 // items that the owner of each validation row already has
+	ValidationOwners []int32   // owner of each validation row, numbered as in Columns[Natural]
 
 	// Digests holds the digests of the files that a Loader read, in the format of
 	// simulate.Result.Inputs. It is nil for data that was not read from files.
 	Digests map[string]string
 
-	// names holds the owners' names, by their index in the column that Natural names. It is nil if
-	// the names are unknown or are defined by the schema.
+	// names holds the name of each owner, indexed by the owner numbers in Columns[Natural]. It is
+	// nil if the names are unknown or are defined by the schema.
 	names []string
-	// features is non-nil only while the examples have labels but no features yet.
+	// features caches the copies of this data set that WithInputs computes. It is set only in a
+	// data set whose examples have labels but no features yet.
 	features *featureCache
 }
 
@@ -140,8 +145,8 @@ func (d *Dataset) LabelKind() schemas.Kind {
 	return d.Schema.LabelColumn().Kind
 }
 
-// GroupName returns the name of the value with the given index (group) in one of Columns. It
-// returns "" if the value has no name.
+// GroupName returns the name of the value that the integer group represents in d.Columns[column].
+// It returns "" if the value has no name.
 func (d *Dataset) GroupName(column string, group int32) string {
 	switch {
 	case column == d.Natural:
@@ -156,7 +161,7 @@ func (d *Dataset) GroupName(column string, group int32) string {
 
 // datasetInfo describes a data set.
 type datasetInfo struct {
-	keys []string // supported options, other than name
+	keys []string // YAML keys of the settings that the data set supports, apart from "name"
 	// files lists the files expected in the data directory, each optionally with the suffix .gz. It
 	// is nil if the data set is not read from a directory.
 	files  []string

@@ -14,9 +14,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Files are hashed before they are read. If a file changes between the two steps, the stored digest
-// is out of date, and the next comparison reports a change. If files were hashed after reading,
-// results computed from the old content would get the new digest and be accepted as current.
+// Data files are hashed before they are read, in case a file changes between the two steps. The
+// stored digest is then out of date, so the next comparison reports a change, which is safe. In the
+// opposite order, results from the old content would be stored with the new digest, and would
+// wrongly be accepted as current.
 
 // publishedDigests returns the digests of the files of a published data set, such as MNIST. It
 // returns nil for any other kind of data, and if the data is read from a pipe.
@@ -40,7 +41,8 @@ func (e datasetInfo) publishedDigests(s DataSettings) (map[string]string, error)
 			if err != nil {
 				return fmt.Errorf("%s: %w", path, err)
 			}
-			fmt.Fprint(w, n) // marks where the file ends
+			// Hash each file's length after its content, to mark the boundary between files.
+			fmt.Fprint(w, n)
 		}
 		return nil
 	})
@@ -83,21 +85,25 @@ func fileDigests(s DataSettings, schema *schemas.Schema) map[string]string {
 	}
 	for key, path := range map[string]string{filedigest.Data: s.Path, filedigest.Test: s.Test} {
 		if filedigest.IsFile(path) && schema.ImageInput() == "" {
-			digests[key], _ = filedigest.File(path) // any error is reported when the rows are read
+			// The error can be ignored here, because an unreadable file is reported when its rows
+			// are read.
+			digests[key], _ = filedigest.File(path)
 		}
 	}
 	return digests
 }
 
-// addRowDigests computes the digests that fileDigests omitted, from the parsed rows and their
-// owners.
+// addRowDigests adds a digest for the training data and the test data, unless digests already has
+// one. It hashes the parsed rows and their owners. This covers data that is not a single file, such
+// as a directory of images.
 func (r *rowsWithOwners) addRowDigests(digests map[string]string) {
 	split := min(len(r.all), len(r.owners))
 	add := func(key string, rows []schemas.Row, owners []int32) {
 		if rows == nil || digests[key] != "" {
 			return
 		}
-		digests[key], _ = filedigest.Digest(func(w io.Writer) error { // encoding numbers cannot fail
+		// The error is ignored, because encoding numbers into a hash cannot fail.
+		digests[key], _ = filedigest.Digest(func(w io.Writer) error {
 			for _, row := range rows {
 				_ = binary.Write(w, binary.LittleEndian, []float64(row))
 			}

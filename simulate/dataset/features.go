@@ -19,7 +19,8 @@ type featureCache struct {
 // labelsOnly returns the examples of the training and test rows without their features.
 func labelsOnly(s *schemas.Schema, parts datasets.Parts) (train, test datasets.Set, err error) {
 	if len(parts.Train) == 0 {
-		_, _, _, _, err = parts.Sets(s) // called only for its error message
+		// There are no training rows. Call Sets only to get its usual error for that case.
+		_, _, _, _, err = parts.Sets(s)
 		return train, test, err
 	}
 	set := func(rows []schemas.Row) datasets.Set {
@@ -59,8 +60,8 @@ func (d *Dataset) TestFeatures(from, to int) []float32 {
 	return d.Test.X[from*d.Test.Values() : to*d.Test.Values()]
 }
 
-// maxFeatureBytes is the size above which features are computed per batch instead of in advance. A
-// simulation holds several copies of precomputed features.
+// maxFeatureBytes is the size above which features are computed per batch instead of in advance.
+// The limit saves memory, because a simulation holds several copies of precomputed features.
 const maxFeatureBytes = 256 << 20
 
 func (d *Dataset) withInputs(inputs string, mayBatch bool) (*Dataset, error) {
@@ -112,7 +113,9 @@ func (d *Dataset) withInputsUncached(view *schemas.Schema) (*Dataset, error) {
 			"they are not available",
 			view.Inputs())
 	}
-	return d, nil // ids do not depend on the input encoding
+	// All inputs are ids, which are the same in every input encoding, so the existing features can
+	// be used.
+	return d, nil
 }
 
 // withFeatures returns a copy of the data set with features computed from its rows.

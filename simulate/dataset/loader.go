@@ -27,9 +27,9 @@ type Loader struct {
 	// numbers that may have been misread. It must be safe for concurrent use. It may be nil.
 	Doubtful func(path string, skipped validate.Skipped)
 
-	mu    sync.Mutex // guards loads
+	mu    sync.Mutex // guards the cache (the two fields below)
 	loads map[cacheKey]*cacheEntry
-	order []cacheKey // keys of loads, oldest first
+	order []cacheKey // keys of the cached data sets, oldest first, for eviction
 }
 
 // cacheKey identifies a data set.
@@ -66,7 +66,9 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 		return nil, setting.In("data", err)
 	}
 	key := cacheKey{settings: s}
-	key.settings.Public = 0 // public examples are split off later, so they do not affect loading
+	// Omit the Public setting from the cache key. It reserves a fraction of the examples for the
+	// server, but only after the data set has been loaded.
+	key.settings.Public = 0
 	if entry.seeded(s) {
 		key.seed = seed
 	}

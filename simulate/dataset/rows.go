@@ -69,12 +69,15 @@ const maxExamples = 5_000_000
 
 // rowsWithOwners holds the rows of a schema and the owner of each row.
 type rowsWithOwners struct {
-	schema    *schemas.Schema
-	all, test []schemas.Row // if the test field is nil, test rows are split off from the main rows
-	natural   string        // column that identifies the owners; empty if there are none
-	// owner index of each main row, optionally followed by that of each test row
+	schema *schemas.Schema
+	// all holds the rows of the main data file, and test holds those of a separate test file. If
+	// test is nil, the test split is taken from the main file's rows.
+	all, test []schemas.Row
+	natural   string // column that identifies the owners; empty if there are none
+	// owners holds an owner number for each row of the main data file. If the owners of the
+	// separate test rows are known, their numbers follow.
 	owners   []int32
-	validate bool     // whether the validation split replaces the test split
+	validate bool     // true if models are tested on the validation split instead of the test split
 	names    []string // owner names, by index; nil if unknown
 }
 
@@ -82,7 +85,9 @@ type rowsWithOwners struct {
 // result can be partitioned by the owner column, or by any schema column with few distinct values.
 func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 	if r.test != nil {
-		r.schema.Gather(slices.Concat(r.all, r.test)) // an owner's history may span both files
+		// Build the customers' histories from the training and test files together, because one
+		// customer may have rows in both.
+		r.schema.Gather(slices.Concat(r.all, r.test))
 	}
 	parts := datasets.SplitFor(r.schema, r.all, r.test, seed)
 	if r.validate {

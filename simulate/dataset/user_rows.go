@@ -42,7 +42,9 @@ func loadUserRows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, err
 		}
 	}
-	if s.By != "" && s.Test != "" { // the owner column is optional in the test file
+	// Also read the owners of the test rows. An error is ignored, because the test file need not
+	// have the owner column.
+	if s.By != "" && s.Test != "" {
 		if more, names, err := own.owners(s.Test, s.By, testLines, found.names); err == nil {
 			found.owners, found.names = append(found.owners, more...), names
 		}
@@ -94,7 +96,9 @@ func (o *rowReader) withFile(key, path string, read func(io.Reader, readers.CSV)
 // read returns the rows of a file with their line numbers. It reports skipped rows and validation
 // warnings to l.Doubtful.
 func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines []int, err error) {
-	all = []schemas.Row{} // non-nil even if the file is empty
+	// Return a non-nil slice even for an empty file, because nil test rows mean that there is no
+	// test file.
+	all = []schemas.Row{}
 	err = o.withFile(key, path, func(f io.Reader, how readers.CSV) error {
 		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row schemas.Row) error {
 			all, lines = append(all, row), append(lines, line)
@@ -109,10 +113,10 @@ func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines 
 	return all, lines, err
 }
 
-// owners reads the owner column (the by argument) from the file at path, and returns the owner
-// index of the row on each of the given lines. It also returns the names of all owners, by index.
-// Owners that are already known (the earlier argument) keep their indices. New owners are numbered
-// in order of first appearance.
+// owners reads the column that identifies each row's owner from the file at path; by is the
+// column's name. It returns an owner number for each of the given lines, and the names of all
+// owners, indexed by number. The owners listed in earlier keep their numbers. New owners are
+// numbered in order of first appearance.
 func (o *rowReader) owners(
 	path, by string, lines []int, earlier []string,
 ) (owners []int32, names []string, err error) {
@@ -131,7 +135,8 @@ func (o *rowReader) owners(
 		numbers[name] = int32(i)
 	}
 	for _, line := range slices.Sorted(slices.Values(lines)) {
-		// rows may be in a different order than in the file
+		// The lines are visited in sorted order, so that owners are numbered as they appear in the
+		// file. The rows may have been read in a different order.
 		text := byLine[line]
 		if text == "" {
 			return nil, nil, setting.At("path",

@@ -69,9 +69,10 @@ func (d *demo) recount(ctx context.Context) error {
 // receiptTimeout is how long a node may take to get the receipt of a counted update.
 const receiptTimeout = 10 * time.Second
 
-// awaitRecount waits until the nodes have a receipt for every counted update, and returns the
-// recount. The last receipts arrive after the job has finished. A receipt that does not arrive
-// within receiptTimeout is missing from the tally.
+// awaitRecount waits until the nodes have a receipt for every update in the audit log, and returns
+// the comparison of the receipts with the log. It must wait because the last receipts arrive after
+// the job has finished. After receiptTimeout, it returns the comparison without the missing
+// receipts.
 func (d *demo) awaitRecount(ctx context.Context, records []audit.Record) recount.Tally {
 	late := time.NewTimer(receiptTimeout)
 	defer late.Stop()

@@ -93,13 +93,17 @@ func (d *Description) baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Training, err error) {
 	all := poolRows(parts)
-	var statistics *schemas.Statistics // shared by all models so that their metrics can be combined
+	// If each local model is evaluated only on its own node's rows, all models share these column
+	// statistics, so that their results can be combined. Otherwise this stays nil, and each model
+	// computes its own.
+	var statistics *schemas.Statistics
 	if d.localTestOnly {
 		if statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, all.Train)); err != nil {
 			return local, central, fmt.Errorf("train the baselines: %w", err)
 		}
 	}
-	models := make([]*model.Model, len(parts)+1) // the last one is the pooled model
+	// one local model per node, followed by the pooled model
+	models := make([]*model.Model, len(parts)+1)
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	for i := range models {

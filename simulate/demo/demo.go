@@ -37,20 +37,26 @@ type DemoConfig struct {
 	Rounds       uint64
 	Seed         uint64
 	Epsilon      float64 // differential privacy epsilon; 0 disables privacy
-	Masked       bool    // use secure aggregation; with Kill, the leader dies just before unmasking
-	Kill         bool    // kill the leader halfway through the training
-	Log          *slog.Logger
-	Progress     func(DemoProgress)
+	// Masked enables secure aggregation. If Kill is also set, the leader is killed just before it
+	// unmasks the sum of the updates.
+	Masked   bool
+	Kill     bool // kill the leader halfway through the training
+	Log      *slog.Logger
+	Progress func(DemoProgress)
 }
 
 // DemoProgress reports the progress of a running demo.
 type DemoProgress struct {
-	Stage string  // short description of the current stage
-	Round uint64  // number of completed training rounds
-	Of    uint64  // total number of training rounds
-	AUC   float64 // AUC of the latest evaluated model (each round evaluates its starting model)
-	After uint64  // rounds that the evaluated model was trained for; 0 if untrained or not evaluated
-	Best  Figure  // primary metric of the evaluated model, such as the AUC
+	Stage string // short description of the current stage
+	Round uint64 // number of completed training rounds
+	Of    uint64 // total number of training rounds
+	// AUC is the AUC of the most recently evaluated model. It lags behind training, because each
+	// round evaluates the model that it starts from.
+	AUC float64
+	// After is the number of training rounds behind the model that AUC and Best describe. It is 0
+	// if that model is untrained, or if no model has been evaluated yet.
+	After uint64
+	Best  Figure // primary metric of the evaluated model, such as the AUC
 }
 
 // Run runs the demo. It returns an error if the demo cannot be completed. Failed checks are not
@@ -85,13 +91,14 @@ func (d *demo) run(ctx context.Context) (_ *DemoResult, err error) {
 
 // demo is a running demo.
 type demo struct {
-	cfg             DemoConfig
-	description     *Description
-	schema          *schemas.Schema
-	parts           []datasets.Parts
-	writeCSV        func(io.Writer, []schemas.Row) error
-	spec            *choirv1.JobSpec
-	unprotectedSpec *choirv1.JobSpec // spec without differential privacy or secure aggregation
+	cfg         DemoConfig
+	description *Description
+	schema      *schemas.Schema
+	parts       []datasets.Parts
+	writeCSV    func(io.Writer, []schemas.Row) error
+	spec        *choirv1.JobSpec
+	// the same job without differential privacy or secure aggregation, for comparison
+	unprotectedSpec *choirv1.JobSpec
 	net             *federation.Network
 	kill            *federation.LeaderKill // nil if no leader is to be killed
 	f               *federation.Federation
@@ -103,10 +110,11 @@ type demo struct {
 
 	mu      sync.Mutex       // guards the fields below
 	sent    map[uint64]int64 // cumulative bytes sent by all nodes at the end of each round
-	adopted chan string      // names of nodes that serve the release
+	adopted chan string      // receives a node's name when the node starts serving the release
 	done    DemoProgress
 
-	received chan struct{} // signals a new receipt; capacity 1
+	// received is signalled when a node gets a receipt for its update. Its capacity is 1.
+	received chan struct{}
 }
 
 func newDemo(cfg DemoConfig) (*demo, error) {
@@ -184,7 +192,7 @@ func (d *demo) observe(name string) node.Observer {
 		Released: func(string, uint64, string) {
 			select {
 			case d.adopted <- name:
-			default: // the channel is full; enough nodes serve the release
+			default: // Do not block. A full channel already names enough nodes that serve the release.
 			}
 		},
 	}
@@ -201,7 +209,7 @@ func (d *demo) hold(r audit.Receipt, payload []byte) {
 	d.collector.Receipt(r, payload)
 	select {
 	case d.received <- struct{}{}:
-	default: // a signal is already pending
+	default: // Do not block. The channel already holds a signal that a receipt has arrived.
 	}
 }
 
@@ -242,7 +250,9 @@ func (d *demo) train(ctx context.Context) error {
 		if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.State != "closed" {
 			continue
 		}
-		d.addCurvePoint(r.Round-1, r.Evaluation) // each round evaluates its starting model
+		// A round evaluates the model that it starts from, so its metrics belong to the previous
+		// round.
+		d.addCurvePoint(r.Round-1, r.Evaluation)
 		d.result.Sent = append(d.result.Sent, SentPoint{Round: r.Round, Updates: int(r.Accepted),
 			Bytes: d.sent[r.Round] - d.sent[r.Round-1]})
 		d.result.Model.Digest = fmt.Sprintf("%x", r.Model)

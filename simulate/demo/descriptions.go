@@ -25,20 +25,26 @@ type Description struct {
 
 	read    func() (*source, error)
 	job     func(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec
-	metrics []Figure // metrics to show, in order; Value is unset
+	metrics []Figure // metrics that the demo shows, in order; their Value fields are unused
 	// If localTestOnly is true, each local model is evaluated on its own node's rows. Otherwise it
 	// is evaluated on the rows of all nodes.
 	localTestOnly bool
 	request       string // example prediction request; empty means the first held-out row
 
-	Rows, Owner string // for the report, such as "the web-shop sessions" and "region"
+	// Rows and Owner are phrases for the report. Rows names the data, such as "the web-shop
+	// sessions". Owner names what each node represents, such as "region".
+	Rows, Owner string
 	Explained   string // explanation of the metrics in the charts
 	Source      string // source and licence of the data
-	// how the demo is scaled down, and which experiment runs at full size; may be empty
+	// Smaller explains how the demo was scaled down, and names the experiment that runs at full
+	// size. It may be empty.
 	Smaller string
-	// description of the sums behind each round's metric, such as "summed totals"
-	sums                 string
-	predictionName, unit string // text that introduces the prediction, and its unit
+	// sums is the phrase that the demo's output uses for the data from which each round's metric is
+	// computed, such as "summed histograms".
+	sums string
+	// predictionName is the text before the example prediction, such as "this trip takes". unit is
+	// the text after it, such as "minutes".
+	predictionName, unit string
 }
 
 var (
@@ -129,9 +135,10 @@ var descriptions = []*Description{
 		Nodes: 33, Rounds: 30, read: table("trips"),
 		job: job("delivery", fedavg.Settings{
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{64}},
-			Local:        fedavg.LocalSettings{Epochs: 2, Clip: 1}, // without clipping, a node can diverge
-			Strategy:     fedavg.StrategySettings{Name: "scaffold"},
-			Head:         model.Head{Quantiles: []float64{.1, .9}},
+			// Clip the gradients, because a node's training can diverge otherwise.
+			Local:    fedavg.LocalSettings{Epochs: 2, Clip: 1},
+			Strategy: fedavg.StrategySettings{Name: "scaffold"},
+			Head:     model.Head{Quantiles: []float64{.1, .9}},
 		}, relaxStudentGate),
 		metrics: []Figure{{Key: "rmse", Title: "RMSE"}, {Key: "mae", Title: "MAE"},
 			{Key: "r2", Title: "R²"}, {Key: "in_window", Title: "within interval", Percent: true}},
@@ -175,17 +182,18 @@ func job(
 	}
 }
 
-// relaxStudentGate loosens the quality gate for students. They train on synthetic rows, which do
-// not capture the correlations between columns.
+// relaxStudentGate loosens the quality gate for student models. Students are distilled on synthetic
+// rows, which lack the correlations between columns, so they match the full model less closely.
 func relaxStudentGate(spec *choirv1.JobSpec) { spec.GateStudentPpm = 50_000 }
 
 // source holds the rows of a demo.
 type source struct {
-	schema   *schemas.Schema
-	rows     []schemas.Row
-	owners   []int                                // index of each row's data owner, such as a region
-	writeCSV func(io.Writer, []schemas.Row) error // see federation.FederationConfig
-	names    map[any]string                       // display names for predicted item ids; may be nil
+	schema *schemas.Schema
+	rows   []schemas.Row
+	owners []int // index of each row's data owner, such as a region
+	// writeCSV writes rows to the file that a node imports. If it is nil, readers.WriteCSV is used.
+	writeCSV func(io.Writer, []schemas.Row) error
+	names    map[any]string // display names for predicted item ids; may be nil
 }
 
 func shoppers() (*source, error) {

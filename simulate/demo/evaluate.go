@@ -163,8 +163,9 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 			d.result.Trained = slices.Insert(d.result.Trained, 0, evaluated)
 			d.addCurvePoint(d.cfg.Rounds, v.Evaluation)
 			if p := d.result.Privacy; p != nil {
+				// The ratio is always defined, because the demo's test rows include positive labels.
 				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(),
-					m.Statistics, all[0].Held) // cannot fail: the demo's rows include purchases
+					m.Statistics, all[0].Held)
 			}
 			if d.result.HistogramGap, err = histogramGap(m, all[0].Validation); err != nil {
 				return err

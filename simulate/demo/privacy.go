@@ -19,7 +19,8 @@ import (
 type Privacy struct {
 	Epsilon float64 `json:"epsilon"`
 	Delta   float64 `json:"delta"`
-	// AUC with the same nodes and seed but without privacy
+	// Unprotected is the AUC that the same nodes reach with the same seed, but without differential
+	// privacy.
 	Unprotected float64 `json:"auc_unprotected"`
 	// MeanRatio is the float32 model's mean prediction divided by the mean label, on the held-out
 	// rows.

@@ -52,11 +52,14 @@ func WriteReport(w io.Writer, r *DemoResult) error {
 					plot.Level{Name: value(t.Name, t.Validation), Y: findMetric(t.Validation, of.Key)})
 			}
 		}
-		return drawChart(c, killed-0.5) // mark the kill in the middle of its round
+		// Draw the "leader killed" marker in the middle of the round in which the leader was
+		// killed.
+		return drawChart(c, killed-0.5)
 	}
 	var charts []template.HTML
 	if len(curve) > 0 {
-		all := curve[len(curve)-1].Figures // the primary metric is first and the loss is last
+		// Chart the primary metric and the loss, which are the first and the last of the metrics.
+		all := curve[len(curve)-1].Figures
 		charts = append(charts, learning(all[0]), learning(all[len(all)-1]))
 	}
 	var x, sent []float64
@@ -100,12 +103,14 @@ func (r *DemoResult) Said() string {
 	return fmt.Sprintf("%s %.1f\u00a0%s", a.predictionName, value, a.unit)
 }
 
-// drawChart renders a chart, and marks the leader kill at x if x is positive.
+// drawChart renders a chart as SVG. If x is positive, it adds a "leader killed" marker at that
+// position on the x axis.
 func drawChart(c plot.Chart, x float64) template.HTML {
 	if x > 0 {
 		c.Marks = []plot.Mark{{X: x, Text: "leader killed"}}
 	}
-	return template.HTML(c.SVG()) // safe: package plot escapes all text
+	// The SVG is safe to embed as HTML, because package plot escapes all text.
+	return template.HTML(c.SVG())
 }
 
 // trimCurve removes the point for the untrained model from a learning curve, if enough other points

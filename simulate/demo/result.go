@@ -30,15 +30,16 @@ type DemoResult struct {
 	Masks        *Masks         `json:"masks,omitempty"`
 
 	About    *Description `json:"-"` // the demo that ran
-	Trained  []Training   `json:"-"` // the federated, local and pooled models
+	Trained  []Training   `json:"-"` // metrics of the federated, local and pooled models
 	Learning []Learnt     `json:"-"` // learning curve, from the untrained to the final model
 	Outputs  []Output     `json:"-"` // outputs of the example prediction
 
-	Curve []CurvePoint `json:"-"` // learning curve, from the untrained to the final model
+	// learning curve in the older format, which holds only binary classification metrics
+	Curve []CurvePoint `json:"-"`
 	// Local holds the mean metrics of the local models.
 	Local   Validated   `json:"-"`
 	Central Validated   `json:"-"` // metrics of the pooled model
-	Sent    []SentPoint `json:"-"` // traffic of each training round
+	Sent    []SentPoint `json:"-"` // bytes that the nodes uploaded in each training round
 	// Released lists all variants, including those that the JSON encoding omits.
 	Released    []DemoVariant `json:"-"`
 	HTTP        Latency       `json:"-"` // latency of the served variant over HTTP
@@ -91,8 +92,8 @@ func (r *DemoResult) fillLegacyFields() {
 // description returns the demo that ran.
 func (r *DemoResult) description() *Description { return cmp.Or(r.About, descriptions[0]) }
 
-// SumsGap describes the difference between the primary metric as reported during training and its
-// exact value.
+// SumsGap returns a sentence about how far the primary metric, as computed from the nodes' summed
+// evaluations, is from its exact value.
 func (r *DemoResult) SumsGap() string {
 	a := r.description()
 	return fmt.Sprintf("%s computed from %s differs from the exact value by %s",
@@ -118,7 +119,7 @@ type Training struct {
 	Key        string   // name in JSON: "federated", "local_mean" or "central" (pooled)
 	Name       string   // display name
 	Held       []Figure // exact metrics on the held-out rows of all nodes
-	Validation []Figure // the metrics that rounds report, on the nodes' validation rows
+	Validation []Figure // metrics on the nodes' validation rows, comparable to those of each round
 }
 
 // Learnt is a point on the learning curve: the metrics that the coordinators published for the
@@ -158,12 +159,15 @@ type DemoVariant struct {
 	P50      float64 `json:"p50_us"`
 	P99      float64 `json:"p99_us"`
 	Accuracy float64 `json:"-"`
-	Digest   string  `json:"-"` // in hex, as in prediction responses
-	Figure   Figure  `json:"-"` // the demo's primary metric
+	// digest of the variant's file in hex, as it appears in prediction responses
+	Digest string `json:"-"`
+	Figure Figure `json:"-"` // the demo's primary metric
 }
 
-// DemoFailover holds the duration of the leader failover, and the recount of updates over all
-// rounds. If the leader was not killed, Round and Seconds are 0, but the recount is still set.
+// DemoFailover holds the time that it took to replace the killed leader. It also holds the result
+// of checking the nodes' receipts against the audit log, which shows whether any update was lost or
+// counted twice. If the leader was not killed, Round and Seconds are 0, but the receipts are still
+// checked.
 type DemoFailover struct {
 	Round    uint64  `json:"round"`
 	Seconds  float64 `json:"seconds"` // time from the kill until a new leader advanced the round
@@ -195,7 +199,7 @@ type CurvePoint struct {
 
 // Validated holds a model's metrics on the nodes' validation rows.
 type Validated struct {
-	AUC  float64 // computed from the summed histograms
+	AUC  float64 // approximated from the nodes' summed score histograms
 	Loss float64 // mean cross entropy, in nats
 }
 
