@@ -24,8 +24,10 @@ func Activate(dst, x []float32, act Activation) {
 	}
 }
 
-// asClamp splits an activation into a clamp to [low, high], which kernels apply before they store a
-// result, and a remaining activation to apply afterwards.
+// asClamp expresses as much of an activation as possible as a clamp to [low, high], because kernels
+// can clamp a result before they store it. The third result is the activation that the caller must
+// still apply. For ReLU and ReLU6, it is Identity. Any other activation is returned unchanged, with
+// infinite bounds.
 func asClamp(act Activation) (low, high float32, rest Activation) {
 	low, high = float32(math.Inf(-1)), float32(math.Inf(1))
 	switch act {

@@ -25,7 +25,7 @@ func Depthwise(dst, src, weights, bias []float32, t Taps, act Activation) {
 		return
 	}
 	low, high, act := asClamp(act)
-	// keep calls short: assembly is not preemptible
+	// Limit the number of windows per call, because the Go scheduler cannot preempt assembly code.
 	limit := max(1, block/(t.Rows*t.Columns*t.Channels))
 	for i, part := 0, t; i < t.Windows; i += limit {
 		part.Windows = min(limit, t.Windows-i)

@@ -6,8 +6,9 @@ import "math"
 // the quantisation grid are exact in float64, which the assembly uses.
 const DotColumns = 512
 
-// dotPadding is the multiple to which rows in scratch are padded. It is also the gap between rows,
-// which keeps them from competing for the same cache lines.
+// Each row in the scratch buffer of AddDots is padded to a multiple of dotPadding elements. Rows
+// are also separated by a gap of this size, which keeps them from competing for the same cache
+// lines.
 const dotPadding = 8
 
 // DotScratch returns the length of the scratch buffer that AddDots needs for the given number of

@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// panelOutputs is the number of outputs in a panel of int8 weights. One 32-bit word per output
-// fills exactly one cache line.
+// panelOutputs is the number of outputs whose int8 weights are packed together in one block, called
+// a panel. A row of a panel has one 32-bit word per output, so it fills exactly one cache line.
 const panelOutputs = 16
 
 // panelWords returns the size, in 32-bit words, of a panel for k inputs.
@@ -57,7 +57,9 @@ func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 		p.inBands(Identity)
 		return
 	}
-	for i := range m { // some weight is -128, which only the one-row pure Go loop handles exactly
+	// The lowest bit of packed[0] is set, which means that some weight is -128. Only the pure Go
+	// loop for a single row multiplies that value exactly, so process the rows one by one.
+	for i := range m {
 		p.dst, p.a, p.m = dst[i*n:], a[i*Int8Stride(k):], 1
 		productInt8Go(p)
 	}
@@ -66,7 +68,7 @@ func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 // Int8Layer is a dense layer with int8 weights in [-127, 127]. It has 1 to 2^16 inputs.
 type Int8Layer struct {
 	Inputs, Outputs int
-	Packed          []int32   // from PackInt8
+	Packed          []int32   // the weights, in the layout that PackInt8 produces
 	Scales, Bias    []float32 // one value per output
 	Narrow          bool      // true if the weights come from QuantiseNarrow
 }
@@ -83,26 +85,33 @@ func (l *Int8Layer) Apply(dst Matrix, a []int8, scales []float32, act Activation
 		rowScales: scales, scales: l.Scales[:l.Outputs], bias: l.Bias[:l.Outputs]}.inBands(act)
 }
 
-// QuantiseNarrow is like QuantiseRow for the weights of one output, but uses a scale that is about
-// 1.5 times as large. AVX2 can then sum four products in 16 bits, which makes it a third faster.
+// QuantiseNarrow quantises the weights x of one output to int8, writes them to q and returns their
+// scale. The scale is about 1.5 times as large as that of QuantiseRow, so the integers are smaller.
+// AVX2 can then sum four products in 16 bits, which makes it a third faster.
 //
-// In each block of eight weights, the groups of four are 0, 1, 4, 5 and 2, 3, 6, 7. The scale
-// ensures that a group's positive weights sum to at most 128 in magnitude, as do its negative
-// weights. The sum of products then fits, because 255·128 is below 2^15.
+// Within each block of eight weights, AVX2 sums the products at positions 0, 1, 4 and 5, and those
+// at positions 2, 3, 6 and 7. The scale ensures that the positive weights of each such group sum to
+// at most 128, and the negative weights to at least -128. The sum of products then fits, because
+// 255·128 is below 2^15.
 func QuantiseNarrow(q []int8, x []float32) float32 {
 	var top float64
 	for at := 0; at < len(x); at += 8 {
-		var sums [4]float64 // positive and negative sums of both groups
+		// The eight weights form two groups of four. For each group, sum the magnitudes of the
+		// positive weights and of the negative weights separately.
+		var sums [4]float64
 		for i, v := range x[at:min(at+8, len(x))] {
 			sums[i&2|int(math.Float32bits(v)>>31)] += math.Abs(float64(v))
 		}
 		top = max(top, sums[0], sums[1], sums[2], sums[3])
 	}
-	return quantiseBy(q, x, float32(top/126)) // 126, as rounding can add up to 2 to a sum
+	// Scale the largest sum to 126 instead of 128, because rounding four weights can increase their
+	// sum by up to 2.
+	return quantiseBy(q, x, float32(top/126))
 }
 
-// int8Product holds the arguments of one call to path.productInt8. If the path supports rescaling
-// and scales is set, the call writes float32 bit patterns to dst, clamped to [low, high].
+// int8Product holds the arguments of one int8 matrix product. Normally the product writes integer
+// sums to dst. Some kernel implementations can also rescale the sums (see path.rescalesInt8). If
+// scales is set, they write float32 bit patterns to dst instead, clamped to [low, high].
 type int8Product struct {
 	dst       []int32
 	dstStride int
@@ -120,10 +129,13 @@ type int8Product struct {
 // because each band reads all weights again.
 const (
 	bandBytes = 1 << 17
-	bandRows  = 64 // minimum rows per band, unless their inputs exceed 4·bandBytes
+	// bandRows is the minimum number of rows that are multiplied as one group. A group is smaller
+	// if the inputs of this many rows would exceed 4·bandBytes.
+	bandRows = 64
 )
 
-// inBands checks the lengths of the slices and computes the product band by band.
+// inBands checks the lengths of the slices and computes the product. It processes the rows in
+// groups (bands) that are sized to fit in the L2 cache.
 func (p int8Product) inBands(act Activation) {
 	stride, m := Int8Stride(p.k), p.m
 	_, _, _ = p.dst[(m-1)*p.dstStride+p.n-1], p.a[m*stride-1], p.packed[PackedInt8(p.n, p.k)-1]
@@ -144,7 +156,9 @@ func (p int8Product) inBands(act Activation) {
 	}
 }
 
-// finish applies, in place, the rescaling and activation that the active path did not apply itself.
+// finish converts the product to its final float32 values, in place. If the kernel implementation
+// has already rescaled the integer sums, finish only applies the activation. Otherwise it does
+// both.
 func (p *int8Product) finish(act Activation) {
 	for i := range p.m {
 		sums := p.dst[i*p.dstStride:][:p.n]
@@ -157,7 +171,7 @@ func (p *int8Product) finish(act Activation) {
 	}
 }
 
-// panel returns the panel that contains output j.
+// panel returns the block of packed weights (see PackInt8) that contains the weights of output j.
 func (p *int8Product) panel(j int) []int32 {
 	return p.packed[j/panelOutputs*panelWords(p.k):][:panelWords(p.k)]
 }

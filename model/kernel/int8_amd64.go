@@ -1,43 +1,50 @@
 package kernel
 
-// AVX2 multiplies unsigned bytes by signed bytes and adds pairs of products in 16 bits, with
-// saturation. Each of these tile forms avoids saturation in a different way, so that the sums are
-// exact.
+// The AVX2 instruction for int8 products multiplies unsigned bytes by signed bytes, and adds pairs
+// of products in 16 bits. These additions can saturate. The constants name three variants (forms)
+// of the kernel, each of which avoids saturation in a different way, so that the sums are exact.
 const (
-	formSigned   = iota // transfers the sign of each input to its weights
-	formUnsigned        // for inputs from 0 to 127, as after ReLU
-	formNarrow          // for weights from QuantiseNarrow and inputs offset by 128
+	// for any inputs; uses their absolute values and moves their signs to the weights
+	formSigned   = iota
+	formUnsigned // for inputs from 0 to 127, as after ReLU
+	formNarrow   // for weights from QuantiseNarrow and inputs offset by 128
 )
 
-// stripesCall holds the arguments of an AVX2 int8 tile kernel. The kernel multiplies stripes
-// (groups of rows) of equal height by one panel, or by half a panel. Distances are in bytes.
+// stripesCall holds the arguments of an AVX2 kernel for int8 matrix products. The kernel multiplies
+// equally sized groups of input rows (stripes) by the packed weights of up to 16 outputs (one
+// panel). Strides and distances are in bytes.
 type stripesCall = struct {
 	dst       *int32
 	dstStride int
 	a         *int8
 	aStride   int
-	weights   *int32 // points to the panel's row of corrections
+	weights   *int32 // start of the packed weights, whose first row holds correction terms
 	stripes   int
-	columns   int // number of columns, for a masked tile
+	columns   int // number of outputs to store, if they fill less than one vector
 
-	// These fields control prefetching. next is the distance in bytes from weights to the following
-	// panel. ahead is the number of bytes by which the prefetch address advances for every eight
-	// inputs.
+	// While the kernel works on one block of packed weights, it prefetches the following block.
+	// `next` is the distance in bytes from `weights` to that block. `ahead` is the number of bytes
+	// by which the prefetch address advances for every eight inputs.
 	next, ahead int
 
-	rowScales, scales, bias *float32 // if nil, the kernel stores integers
+	// These fields convert the integer sums to float32. If they are nil, the kernel stores the
+	// integer sums.
+	rowScales, scales, bias *float32
 	low, high               float32
 }
 
 const stripeRows = 4
 
-// productInt8AVX2 multiplies all rows by each panel in turn.
+// productInt8AVX2 computes an int8 matrix product with AVX2. It multiplies all input rows by one
+// block of packed weights before it moves to the next block.
 func productInt8AVX2(p int8Product) {
 	tiles := &stripesInt8AVX2[p.prepareAVX2()]
 	stride, whole, left := Int8Stride(p.k), p.m/stripeRows, p.m%stripeRows
 	c := stripesCall{dstStride: 4 * p.dstStride, aStride: stride, next: 4 * panelWords(p.k),
 		low: p.low, high: p.high}
-	ahead := min(64, 128/max(whole, 1)+1) // spread the next panel's prefetch over all full stripes
+	// The kernel prefetches the next block of weights while it multiplies by the current one.
+	// Choose the prefetch step so that this work is spread over all full groups of four rows.
+	ahead := min(64, 128/max(whole, 1)+1)
 	for j := 0; j < p.n; j += c.columns {
 		var width int
 		width, c.columns = widthAVX2(p.n - j)
@@ -56,8 +63,9 @@ func productInt8AVX2(p int8Product) {
 	}
 }
 
-// prepareAVX2 returns the fastest tile form (formSigned, formUnsigned or formNarrow) that computes
-// the product exactly. It modifies the inputs if that form requires it.
+// prepareAVX2 selects the fastest variant of the AVX2 kernel (formSigned, formUnsigned or
+// formNarrow) that computes the product exactly. For formNarrow, it adds 128 to each input in
+// place.
 func (p *int8Product) prepareAVX2() (form int) {
 	whole := len(p.a) &^ 31
 	if p.narrow {
@@ -77,8 +85,9 @@ func (p *int8Product) prepareAVX2() (form int) {
 	return formUnsigned
 }
 
-// widthAVX2 selects the tile width for the given number of remaining columns. It returns the index
-// of that width and the number of columns that the tile computes.
+// widthAVX2 selects the kernel for the given number of remaining output columns. It returns the
+// kernel's index in the last dimension of stripesInt8AVX2, and the number of columns that the
+// kernel computes.
 func widthAVX2(left int) (width, columns int) {
 	switch {
 	case left >= 16:
@@ -98,13 +107,14 @@ func (p *int8Product) from(c *stripesCall, i, j int) stripesCall {
 	return *c
 }
 
-// tileInt8 is a VNNI kernel that computes a few rows of ProductInt8; compare the type tile. Each
-// vector covers one panel. Strides are in bytes, and k is in 32-bit words. count is the number of
-// columns, and is read only by masked tiles.
+// tileInt8 is an AVX-512 VNNI kernel that computes a few rows of ProductInt8. Each of its vectors
+// covers 16 outputs. Strides are in bytes, and k is the number of groups of four inputs. `count` is
+// the number of output columns; only the kernels for a partial vector read it.
 type tileInt8 func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, panelStride int, k,
 	count int)
 
-// productInt8VNNI multiplies all rows by four panels at a time, and then by each remaining panel.
+// productInt8VNNI computes an int8 matrix product with AVX-512 VNNI instructions. It computes 64
+// outputs at a time for all rows, and then the remaining outputs in groups of up to 16.
 func productInt8VNNI(p int8Product) {
 	tiles, stride := tilesInt8AVX512, Int8Stride(p.k)
 	for j, w := 0, len(tiles[0])-1; j < p.n; {

@@ -52,11 +52,13 @@ func Quantise(q []int8, x []float32, inverse float32) {
 // finite, the scale is NaN.
 func QuantiseRow(q []int8, x []float32) float32 { return quantiseBy(q, x, MaxAbs(x)/127) }
 
-// quantiseBy is like QuantiseRow but uses the given scale.
+// quantiseBy quantises x to int8 values with the given scale, and writes them to q. It returns the
+// scale, except for the special cases that QuantiseRow describes.
 func quantiseBy(q []int8, x []float32, scale float32) float32 {
 	if !(scale >= smallestNormal) || math.IsInf(float64(scale), 0) {
 		clear(q)
-		return scale - scale // 0, or NaN if scale is not finite
+		// The difference is 0 for a finite scale, and NaN for an infinite or NaN scale.
+		return scale - scale
 	}
 	Quantise(q, x, 1/scale)
 	return scale

@@ -48,8 +48,7 @@ import (
 )
 
 // path is one implementation of all kernels, such as AVX2 or pure Go. The exported functions ensure
-// that the slices in each call have matching lengths, and that no length exceeds the constant
-// block.
+// that the slices in each call have matching lengths and at most `block` elements.
 type path struct {
 	name  string
 	width int // number of float32s in a vector
@@ -57,7 +56,7 @@ type path struct {
 	product   func(p product)
 	transpose func(dst []float32, dstStride int, src []float32, srcStride, rows, cols int)
 	strips    []strip  // sparse product kernels, widest first; may be empty
-	tilesNT   []tileNT // indexed by number of rows - 1; may be empty
+	tilesNT   []tileNT // kernels for A·Bᵀ, indexed by the number of rows of A minus 1; may be empty
 
 	axpby      func(dst, x []float32, a, b float32)
 	axpy       func(dst, x []float32, a float32)
@@ -83,8 +82,8 @@ type path struct {
 	winograd    func(dst, src Grid, rows, outputs, n int)
 	softmaxRows func(x []float32, width int)
 	lstmGrad    func(in, out, forget, candidate, tanhC, lastC, dh, dc []float32)
-	// panel computes a product of at least panelRows rows with one full panel (a packed block of
-	// columns of b). It prefetches the following panel, which is passed as next.
+	// panel multiplies a matrix by one full panel of a Panels value. The matrix must have at least
+	// panelRows rows. The function also prefetches the following panel, which is passed as `next`.
 	panel func(p product, next []float32)
 
 	relu6, hardSigmoid, hardSwish func(dst, x []float32)
@@ -107,7 +106,7 @@ type path struct {
 	quantise        func(q []int8, x []float32, inverse float32)
 	axpyInt8        func(dst []float32, q []int8, a float32)
 	productInt8     func(p int8Product)
-	rescalesInt8    bool // whether productInt8 can rescale and clamp
+	rescalesInt8    bool // whether productInt8 can itself convert its sums to clamped float32 values
 	rescale         func(dst []float32, q []int32, scales, bias []float32, scale float32)
 
 	exchange        func(tile, pairs []int32)
@@ -117,7 +116,7 @@ type path struct {
 	addScaledDouble func(acc []float64, q []int32, w float64)
 }
 
-// active is the path that this process uses. Only tests change it.
+// active is the kernel implementation that this process uses. Only tests change it.
 var active, errPath = choosePath(os.Getenv("CHOIR_KERNEL"), available())
 
 // choosePath returns the path with the given name, or the fastest (last) path if name is empty. If
@@ -154,7 +153,8 @@ func Check() error { return errPath }
 // assembly cannot be preempted. A call of this size (256 KB) takes a few microseconds.
 const block = 1 << 16
 
-// blocks splits [0, n) into ranges whose length does not exceed the constant block.
+// blocks splits [0, n) into ranges of at most `block` elements, so that each call to a kernel stays
+// short.
 func blocks(n int) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
 		for lo := 0; lo < n; lo += block {

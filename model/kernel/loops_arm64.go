@@ -19,7 +19,8 @@ func (p *path) setLoopsNEON() {
 	p.addScaled, p.addScaledDouble = addScaledNEON, addScaledDoubleNEON
 }
 
-// productInt8NEON multiplies all rows by each panel in turn.
+// productInt8NEON computes an int8 matrix product with NEON. It multiplies all input rows by one
+// block of packed weights before it moves to the next block.
 func productInt8NEON(p int8Product) {
 	stride := Int8Stride(p.k)
 	for j := 0; j < p.n; j += panelOutputs {

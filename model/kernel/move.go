@@ -17,7 +17,8 @@ func Move(dst, src Grid, rows, cols, n int, add bool) {
 	}
 	dst.checkLength("dst", rows, cols, n)
 	src.checkLength("src", rows, cols, n)
-	limit := max(1, block/(cols*n)) // rows per call; assembly is not preemptible
+	// Limit the number of rows per call, because the Go scheduler cannot preempt assembly code.
+	limit := max(1, block/(cols*n))
 	for i := 0; i < rows; i += limit {
 		active.move(Grid{dst.Data[i*dst.Row:], dst.Row, dst.Column},
 			Grid{src.Data[i*src.Row:], src.Row, src.Column}, min(limit, rows-i), cols, n, add)

@@ -1,7 +1,7 @@
 package kernel
 
-// Lanes is the number of columns in a sorting network's tile. A tile always has all of them, even
-// if some are unused.
+// Lanes is the number of columns in a tile, which is the int32 matrix that a sorting network sorts.
+// A tile always has this many columns, even if some are unused.
 const Lanes = 64
 
 // Network is a sorting network that sorts all columns of a tile at once, without branches. It is a
@@ -37,7 +37,8 @@ func NewNetwork(rows, lo, hi int) *Network {
 // Rows returns the number of rows in a tile.
 func (n *Network) Rows() int { return n.rows }
 
-// mergeExchange yields Batcher's pairs in order.
+// mergeExchange yields the pairs of rows that Batcher's merge exchange sort compares, in the order
+// of comparison.
 func mergeExchange(rows int) func(yield func(i, j int) bool) {
 	return func(yield func(i, j int) bool) {
 		top := 1
@@ -59,11 +60,14 @@ func mergeExchange(rows int) func(yield func(i, j int) bool) {
 	}
 }
 
-// prune removes unnecessary pairs, working backwards from the last one. It drops a pair if both
-// rows belong to the same range (below lo, lo to hi-1, or from hi) and no later pair uses them.
-// Such a pair would only change the order within the range.
+// prune removes the comparisons that a partial sort does not need. The rows form three ranges, [0,
+// lo), [lo, hi) and [hi, rows), and the order within each range does not matter. Working backwards,
+// prune drops a comparison between two rows of the same range, unless a later comparison uses
+// either row.
 func (n *Network) prune(lo, hi int) {
-	part := make([]int, n.rows) // each row's range (0, 1 or 2), until a kept pair marks it as used
+	// part holds the range (0, 1 or 2) to which each row belongs. Once a comparison that involves
+	// the row is kept, the entry is set to the constant `used`.
+	part := make([]int, n.rows)
 	for i := range part {
 		if i >= lo {
 			part[i]++
@@ -86,7 +90,8 @@ func (n *Network) prune(lo, hi int) {
 	n.pairs = append([]int32(nil), n.pairs[kept:]...)
 }
 
-// pairsInCall is the maximum number of pairs in one assembly call, which cannot be preempted.
+// pairsInCall is the maximum number of row comparisons in one assembly call. Calls must be short,
+// because the Go scheduler cannot preempt assembly code.
 const pairsInCall = 4096
 
 // Sort runs the network on a tile, which has Lanes elements per row. Each column is sorted

@@ -19,9 +19,9 @@ func (b Panels) Reversed() Panels {
 	return b
 }
 
-// panelWidth returns the number of columns in a panel. For assembly, this is the width of the tile
-// with the most rows. The pure Go path has no tiles and is faster with long rows, so its panels are
-// wider.
+// panelWidth returns the number of columns in one panel of a Panels matrix. With assembly kernels,
+// it matches the width of the kernel that computes the most rows at once. The pure Go
+// implementation is faster with long rows, so its panels are wider.
 func panelWidth() int {
 	if active.width == 1 {
 		return 256
@@ -29,8 +29,8 @@ func panelWidth() int {
 	return max(16, 2*active.width)
 }
 
-// panelRows is the minimum number of rows for the panel kernel, which needs two stripes (groups of
-// rows) of at least four rows each.
+// panelRows is the minimum number of rows for which a product uses the specialised kernel
+// path.panel. That kernel needs at least two groups of four rows.
 const panelRows = 8
 
 // PanelsOf copies the k×n matrix b into buffer in panel layout. buffer must hold k·n floats.
@@ -38,7 +38,7 @@ func PanelsOf(buffer []float32, b Matrix, k, n int) Panels {
 	b.checkLength("b", k, n)
 	p, width := Panels{data: buffer[:k*n], k: k, n: n}, panelWidth()
 	whole := n / width * width
-	const tall = 8 // number of rows that are read together
+	const tall = 8 // number of rows of b that each call to Move copies
 	for l := 0; l < k && whole > 0; l += tall {
 		Move(Grid{p.data[l*width:], k * width, width}, Grid{b.Data[l*b.Stride:], width, b.Stride},
 			n/width, min(tall, k-l), width, false)
@@ -116,7 +116,8 @@ func DeepTNScratch(m, n, k int) int { return min(k, panelDepth) * (m + n) }
 // DeepTN is like TN but optimised for a large k, such as all time steps of a batch of sequences. It
 // first copies blocks of a and b into the order in which tile kernels read them.
 func DeepTN(dst, a, b Matrix, m, n, k int, alpha, beta float32, scratch []float32) {
-	if min(m, n) < 4*EvenRows || k == 0 { // too small for the copying to be worthwhile
+	// If the result is small or k is 0, copying the inputs into a faster layout is not worthwhile.
+	if min(m, n) < 4*EvenRows || k == 0 {
 		TN(dst, a, b, m, n, k, alpha, beta)
 		return
 	}

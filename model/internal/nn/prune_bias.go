@@ -27,10 +27,11 @@ func (d *depthwise) withoutActivation() layer {
 	return &l
 }
 
-// CorrectBiases compensates for pruning. params holds the parameters before pruning, and the pruned
-// argument holds them afterwards. For each output, CorrectBiases measures the mean contribution of
-// the removed weights on the examples x, and adds it to that output's bias in the pruned
-// parameters. Each layer's inputs are computed with the unpruned parameters.
+// CorrectBiases adjusts the biases of a pruned model to compensate for the removed weights. The
+// slices `params` and `pruned` hold the parameters before and after pruning. For each output of a
+// layer, CorrectBiases measures the mean contribution of the removed weights on the examples x. It
+// adds this mean to the output's bias in `pruned`. Each layer's inputs are computed with the
+// unpruned parameters.
 func (n *Network) CorrectBiases(params, pruned, x []float32) {
 	missing := make([]float32, len(params))
 	for i := range missing {

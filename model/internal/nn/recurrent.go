@@ -27,16 +27,18 @@ type recurrent struct {
 	sequence bool // whether to output every time step instead of only the final one
 }
 
-// cell defines what one kind of recurrent layer computes in a time step. Each hidden unit has
-// several pre-activation sums: one per gate, and those for its candidate state. The inputGates
-// field counts the leading sums that depend on the input. The sums from index firstRecurrentGate
-// onwards depend on the previous step's output.
+// cell defines what one kind of recurrent layer, such as an LSTM, computes in a time step. For each
+// hidden unit, the cell computes several pre-activation sums: one for each gate, and one or more
+// for the unit's candidate state. The sums that depend on the layer's input come first. The sums
+// that depend on the previous step's output come last. A sum may depend on both.
 type cell struct {
-	sums               int
-	inputGates         int // number of sums that depend on the input
-	firstRecurrentGate int // index of the first sum that depends on the previous step
-	// saved is the number of values per unit, besides the output, that a step saves for the next
-	// step and for the backward pass.
+	sums       int
+	inputGates int // number of a unit's pre-activation sums that depend on the layer's input
+	// index of a unit's first pre-activation sum that depends on the previous time step
+	firstRecurrentGate int
+	// saved is the number of extra values that each hidden unit stores in a time step, in addition
+	// to its output. An example is the cell state of an LSTM. The next time step and the backward
+	// pass read these values.
 	saved int
 	// forgetGate is the index of the forget gate, or -1 if there is none. Its bias is initialised
 	// to 1 (Jozefowicz et al. 2015, §2.2).
@@ -45,24 +47,28 @@ type cell struct {
 	backward   func(s step)
 }
 
-// step holds the buffers for one time step of one cell over a batch. gates has one row per example,
-// with all of that example's pre-activation sums. The other slices are rows × units unless noted.
+// step holds the buffers that a recurrent cell uses in one time step, for a batch of examples. The
+// gates field has one row per example, with all of that example's pre-activation sums. Unless noted
+// otherwise, the other slices have one value per example and hidden unit.
 type step struct {
 	rows, units int
-	// gates initially holds the pre-activation sums. forward replaces them with the gate values,
-	// and backward replaces those with the gradients of the sums.
+	// gates initially holds the pre-activation sums. The cell's forward function overwrites them
+	// with the gate values. Its backward function then overwrites the gate values with the
+	// gradients of the sums.
 	gates     []float32
 	out       []float32
-	saved     []float32 // cell.saved × rows × units
+	saved     []float32 // extra state besides the output; has cell.saved values per example and unit
 	prevOut   []float32 // output of the previous step; nil in the first step
-	prevSaved []float32 // saved values of the previous step; nil in the first step
-	dout      []float32 // gradient of out; backward may overwrite it
-	scratch   []float32 // one row of temporary memory for backward
-	// prevDout is the gradient of prevOut, or nil in the first step. backward adds the gradient
-	// that flows directly to prevOut, bypassing the gates.
+	prevSaved []float32 // the previous time step's extra state (see saved); nil in the first step
+	dout      []float32 // gradient of the step's output; the backward pass may overwrite it
+	scratch   []float32 // temporary memory for the backward pass, with one value per hidden unit
+	// prevDout is the gradient of the previous time step's output, or nil in the first step. The
+	// cell's backward function adds only the part of this gradient that does not pass through the
+	// gates.
 	prevDout []float32
-	// savedGrad is the gradient of this step's saved values, as computed by the following step.
-	// backward replaces it with the gradient of the previous step's saved values.
+	// savedGrad initially holds the gradient of this time step's extra state (the saved field),
+	// which the following time step computed. The cell's backward function overwrites it with the
+	// gradient of the previous time step's extra state.
 	savedGrad []float32
 }
 
@@ -101,11 +107,13 @@ func (r *recurrent) output() []int { return r.shape }
 
 // layerParams describes the parameter layout of one layer in the stack.
 type layerParams struct {
-	inputs            int // number of input values per time step
-	ih, hh, bias, end int // offsets of the input weights, recurrent weights, bias and end
-	// gateCols is the number of columns for all pre-activation sums. The first inputCols columns
-	// depend on the input. The recurrentCols columns that start at firstRecurrentCol depend on the
-	// previous step.
+	inputs int // number of input values per time step
+	// Offsets within the parameters: ih is the start of the input weights, hh of the recurrent
+	// weights, and bias of the biases. The layer's parameters stop just before end.
+	ih, hh, bias, end int
+	// The pre-activation sums of one example form a row with gateCols columns. The first inputCols
+	// columns depend on the layer's input. Another range of columns depends on the previous time
+	// step's output; it starts at firstRecurrentCol and has the length recurrentCols.
 	gateCols, inputCols, firstRecurrentCol, recurrentCols int
 }
 
@@ -135,8 +143,10 @@ func (r *recurrent) flops() int64 {
 	return sum
 }
 
-// tensors returns the tensors under PyTorch's names, except that one bias replaces the sum of
-// PyTorch's two. Each gate takes r.units columns; each cell documents the order of its gates.
+// tensors describes the weight and bias tensors of all stacked layers, using PyTorch's names.
+// PyTorch has two biases per layer, whereas this layer has a single bias that equals their sum.
+// Each gate occupies r.units columns of a tensor. The order of the gates is documented with each
+// kind of cell.
 func (r *recurrent) tensors() []flat.Tensor {
 	var ts []flat.Tensor
 	for l := range r.depth {
@@ -169,13 +179,14 @@ func (r *recurrent) init(params []float32, rng *rand.Rand) {
 	}
 }
 
-// layerBuffers holds one layer's buffers for a sequence. Training keeps every time step for the
-// backward pass. Prediction keeps only the sums of one chunk and the saved values of two steps.
+// layerBuffers holds one recurrent layer's buffers for a batch of sequences. During training, the
+// buffers cover every time step, because the backward pass needs them. During prediction, the sums
+// buffer covers only a few time steps (see recurrent.chunk), and the saved buffer only two.
 type layerBuffers struct {
-	x     []float32 // steps × rows × inputs
-	sums  []float32 // steps × rows × gateCols
-	saved []float32 // steps × rows × units × saved
-	out   []float32 // steps × rows × units
+	x     []float32 // the layer's input, with the shape time steps × examples × inputs
+	sums  []float32 // pre-activation sums, with the shape time steps × examples × gateCols
+	saved []float32 // extra state: cell.saved values per time step, example and unit
+	out   []float32 // the layer's output, with the shape time steps × examples × units
 	train bool
 }
 
@@ -187,8 +198,9 @@ func (r *recurrent) chunk(rows int) int {
 	return min(r.steps, max(near/(rows*r.sums*r.units), (lowerLimit+rows-1)/rows))
 }
 
-// scratch returns the space needed to save the input in step-major order and each layer's sums,
-// saved values and outputs.
+// scratch returns the number of values that the forward pass stores for the backward pass. They
+// comprise the input, reordered by time step, and each layer's pre-activation sums, extra state and
+// outputs.
 func (r *recurrent) scratch(batch int) int {
 	return r.steps * batch * (r.inputs + r.depth*r.units*(r.sums+r.saved+1))
 }
@@ -220,8 +232,8 @@ func takeFront(buffer *[]float32, n int) []float32 {
 // multiplier computes the matrix products of a recurrent layer, with either float32 or int8
 // weights.
 type multiplier interface {
-	// inputProduct initialises the pre-activation sums of each row to their bias. It adds the
-	// input's contribution to the sums that depend on the input.
+	// inputProduct sets the pre-activation sums of layer l to their biases. It then adds the
+	// product of the input x and the input weights.
 	inputProduct(p *pass, l int, sums, x []float32, rows int)
 	// recurrentProduct adds the contribution of the previous step's output to sums.
 	recurrentProduct(p *pass, l int, sums, last []float32, rows int)
@@ -293,7 +305,9 @@ func (r *recurrent) writeOutput(p *pass, out []float32) {
 	}
 }
 
-// trainForward is the version of layerForward used for training on long sequences.
+// trainForward runs the forward pass of layer l when training on long sequences. It packs the
+// weights into a cache-friendly layout first, and multiplies the inputs of all time steps in one
+// matrix product.
 func (r *recurrent) trainForward(p *pass, l int, at layerBuffers) {
 	w, rows := r.part(l), r.steps*p.n
 	bias := p.params[w.bias:w.end]
@@ -362,7 +376,8 @@ func (r *recurrent) inputProduct(p *pass, l int, sums, x []float32, rows int) {
 	r.setRecurrentBias(sums, bias, rows)
 }
 
-// setRecurrentBias sets the sums that do not depend on the input to their bias.
+// setRecurrentBias initialises the pre-activation sums that the product with the input weights does
+// not write. A GRU has one such sum per unit. Each is set to its bias.
 func (r *recurrent) setRecurrentBias(sums, bias []float32, rows int) {
 	wide, fed := r.sums*r.units, r.inputGates*r.units
 	if fed < wide {
@@ -417,8 +432,8 @@ func (r *recurrent) readGradient(p *pass, douts []float32) {
 	}
 }
 
-// layerBackward backpropagates through time, replacing each step's gate values with the gradients
-// of their sums.
+// layerBackward runs backpropagation through time for layer l. In each time step, it overwrites the
+// stored gate values with the gradients of the pre-activation sums.
 func (r *recurrent) layerBackward(p *pass, l int, at layerBuffers, douts, buffer []float32) {
 	w, h := r.part(l), p.n*r.units
 	carried, spare := takeFront(&buffer, h), takeFront(&buffer, r.units)
@@ -499,9 +514,10 @@ func (r *recurrent) weightGradient(p *pass, l int, at layerBuffers, buffer []flo
 	p.biasGrad(w.bias, w.gateCols, at.sums, rows)
 }
 
-// onnx adds one ONNX operator per layer, each of which processes the whole sequence. With int8
-// weights, each step's input is quantised as in recurrentInt8. The previous step's output is not
-// quantised, because it stays inside the operator.
+// onnx adds one ONNX operator per layer, each of which processes the whole sequence. If the weights
+// are int8, the graph also quantises each time step's input, as choir's own int8 prediction does.
+// Unlike choir, the graph cannot quantise the previous step's output, because that value stays
+// inside the operator.
 func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	var x string
 	if len(in[0].Shape) == 1 {
@@ -515,8 +531,9 @@ func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 		weights, bias := own[0], r.onnxBias(own[2])
 		attributes := []onnx.Attribute{onnx.IntAttribute("hidden_size", r.units)}
 		if kind == "GRU" {
-			// The input weights are ordered n, z, r here, but z, r, n in ONNX. The recurrent
-			// weights are ordered z, r, q in both.
+			// Reorder the GRU's input weights from (candidate, update gate, reset gate) to ONNX's
+			// order (update gate, reset gate, candidate). The recurrent weights are already in
+			// ONNX's order.
 			weights = weights.ReorderBlocks(1, 2, 0)
 			attributes = append(attributes, onnx.IntAttribute("linear_before_reset", 1))
 		}

@@ -5,8 +5,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// recurrentInt8 is recurrent with int8 weights. It quantises each step's input and the previous
-// step's output.
+// recurrentInt8 is a stack of recurrent layers with int8 weights. In each time step, it also
+// quantises the input and the previous step's output to int8.
 type recurrentInt8 struct {
 	*recurrent
 	ih, hh []int8Matrix
@@ -27,7 +27,8 @@ func (r *recurrent) int8(ts []flat.Int8Tensor) int8Layer {
 // rows returns the maximum number of rows in one matrix product.
 func (q *recurrentInt8) rows(batch int) int { return q.chunk(batch) * batch }
 
-// work adds space for the rows' quantisation scales at the end of the temporary buffer.
+// work returns the amount of temporary memory that the layer needs. This is the amount that the
+// float32 layer needs, plus one quantisation scale for each row of a matrix product.
 func (q *recurrentInt8) work(batch int) int { return q.recurrent.work(batch) + q.rows(batch) }
 
 func (q *recurrentInt8) intWork(batch int) (bytes, words int) {
@@ -52,7 +53,8 @@ func (q *recurrentInt8) recurrentProduct(p *pass, l int, sums, last []float32, r
 	kernel.ProductInt8(p.int32Work[:rows*m.outputs], p.int8Work, m.parts[0], rows, m.outputs, m.inputs)
 	for i, scale := range scales {
 		row := sums[i*wide+from:][:m.outputs]
-		// Pass the row as the bias, so that the product is added to the existing sums.
+		// Rescale overwrites its destination with the scaled product plus a bias. Pass the row's
+		// current sums as that bias, so that the product is added to them.
 		kernel.Rescale(row, p.int32Work[i*m.outputs:], m.scales, row, scale, kernel.Identity)
 	}
 }

@@ -8,20 +8,22 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// ErrID is wrapped by errors about an id that is not in its table.
+// ErrID is wrapped by errors about an input id that has no row in its embedding table.
 var ErrID = errors.New("id out of range")
 
-// lookup is an embedding layer: its parameters are rows of equal length, and each example reads
-// only a few of them. It reads ids directly from the network's input. Its tables are stored
-// consecutively, starting at the layer's first parameter. Gradients, optimiser state and parameter
-// copies touch only the rows that were read.
+// lookup is implemented by embedding layers. Their parameters are tables whose rows have equal
+// length, and each example reads only a few rows. Such a layer takes its ids directly from the
+// network's input. Its tables are stored consecutively, starting at the layer's first parameter.
+// The trainer updates gradients, optimiser state and parameter copies only for the rows that were
+// read.
 type lookup interface {
 	layer
 	rows() (rows, length int)
 	// badID returns the index of the first value in the input that is not a valid id, and the
 	// number of rows in that value's table. The index is -1 if all ids are valid.
 	badID(in []float32) (at, rows int)
-	// markRows adds to the set all table rows that the given examples read.
+	// markRows finds the embedding rows that the given examples read, and adds their indices to the
+	// given set.
 	markRows(in []float32, rows *rowSet)
 	// reads calls the callback for every input column that the layer reads. It passes the column's
 	// index along the last axis and the number of rows in the column's table.
@@ -43,7 +45,9 @@ func ID(v float32, rows int) int {
 
 // rowSet is a set of row indices that remembers insertion order. Clearing it takes constant time.
 type rowSet struct {
-	mark  []uint32 // a row is in the set if its mark equals the round field
+	// mark has one entry per possible row. Row i is in the set if mark[i] equals round, so
+	// incrementing round empties the set.
+	mark  []uint32
 	round uint32
 	list  []int32
 }
@@ -66,7 +70,8 @@ func (s *rowSet) add(row int) bool {
 	return true
 }
 
-// tableRowSets holds the row sets that a Trainer keeps for a lookup layer.
+// tableRowSets records which rows of an embedding layer a Trainer has read, so that the trainer can
+// skip the other rows.
 type tableRowSets struct {
 	training rowSet // rows read by any example in the current training run
 	batch    rowSet // rows read by the current batch
@@ -93,7 +98,8 @@ func (n *Network) BadID(x []float32) (at, rows int) {
 	return -1, 0
 }
 
-// checkIDs returns an error for an id that is not in its table.
+// checkIDs returns an error if the examples x contain an id that has no row in its embedding table.
+// The error numbers the examples starting at `first`.
 func (t *Trainer) checkIDs(first int, x []float32) error {
 	if at, rows := t.network.BadID(x); at >= 0 {
 		w := t.network.Inputs()
@@ -103,9 +109,8 @@ func (t *Trainer) checkIDs(first int, x []float32) error {
 	return nil
 }
 
-// findTouched sets t.touched to the parameter ranges that training on x may change. It excludes
-// frozen layers. Unless the every argument is true, it also excludes embedding rows that x does not
-// read.
+// findTouched sets t.touched to the parameter ranges that training on x may change. Frozen layers
+// are excluded. Embedding rows that x does not read are excluded too, unless `every` is true.
 func (t *Trainer) findTouched(x []float32, every bool) {
 	for i := range t.network.nodes {
 		if l := t.network.nodes[i].table; l != nil {
@@ -128,7 +133,7 @@ func trainingRows(of *tableRowSets) []int32 { return of.training.list }
 func batchRows(of *tableRowSets) []int32    { return of.batch.list }
 
 // ranges appends the parameter ranges of all layers that are not frozen, merging adjacent ranges.
-// For lookup layers, it includes only the rows that the rows function returns.
+// For an embedding layer, it includes only the table rows that the given callback selects.
 func (t *Trainer) ranges(to []flat.Range, rows func(*tableRowSets) []int32) []flat.Range {
 	for i := range t.network.nodes {
 		n := &t.network.nodes[i]

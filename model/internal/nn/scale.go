@@ -15,8 +15,10 @@ import (
 type scale struct {
 	shape    []int
 	channels int
-	row      int // values processed at once: one row of an image, or else one value per channel
-	act      kernel.Activation
+	// row is the number of values that are processed at once. For an image, it is the size of one
+	// row of pixels. For other inputs, it is the number of channels.
+	row int
+	act kernel.Activation
 }
 
 func newScale(l LayerSpec, in [][]int) (layer, error) {

@@ -9,8 +9,8 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// selection is a layer that outputs the given spans of its input. It is used to extract the numeric
-// features from a row that also contains ids.
+// selection is a layer that outputs selected index ranges (spans) of its input. It is used to
+// extract the numeric features from a row that also contains ids.
 type selection struct {
 	stateless
 	spans   [][]int
@@ -60,7 +60,7 @@ func (l selection) flops() int64  { return 0 }
 func (l selection) forward(p *pass)  { l.gather(p, p.n) }
 func (l selection) backward(p *pass) { l.scatter(p, p.n) }
 
-// gather copies the spans from the given number of input rows to the output.
+// gather copies the selected index ranges (l.spans) of each input row to the output.
 func (l selection) gather(p *pass, rows int) {
 	out := p.out
 	for i := range rows {
@@ -70,8 +70,8 @@ func (l selection) gather(p *pass, rows int) {
 	}
 }
 
-// scatter is the backward pass of gather. It copies the output gradient to the spans of the input
-// gradient.
+// scatter computes the input gradient of a selection layer. It copies each value of the output
+// gradient to the input position from which that output was selected.
 func (l selection) scatter(p *pass, rows int) {
 	if p.din[0] == nil {
 		return
@@ -93,9 +93,9 @@ func (l selection) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 		Shape: l.output()}
 }
 
-// channels is a layer that selects spans of the last axis of an image or a sequence.
+// channels is a layer that selects index ranges along the last axis of an image or a sequence.
 type channels struct {
-	selection // the selection applied at each position
+	selection // selects the channels of one pixel or time step
 	shape     []int
 	positions int
 }

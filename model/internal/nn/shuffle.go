@@ -56,7 +56,8 @@ func (s shuffle) backward(p *pass) {
 	}
 }
 
-// onnx splits the channels into two axes and swaps them.
+// onnx adds operators that shuffle the channels. They split the channel axis into two axes and swap
+// those axes.
 func (s shuffle) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	v, per := in[0], s.from[1]
 	groups, positions := s.channels/per, flat.NumElements(s.shape)/s.channels

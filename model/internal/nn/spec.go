@@ -107,7 +107,8 @@ func Protocol(layers []LayerSpec) uint32 {
 		_, isFunction := formulaFuncs[l.Activation]
 		return l.Kind == "activation" &&
 			(isFunction || l.Activation == "exp" || l.Activation == "logit") ||
-			l.Activation == "mean-logit" || // link function of an imported forest
+			// used by imported tree ensembles that average several classifiers
+			l.Activation == "mean-logit" ||
 			slices.Contains([]string{"dot", "gather", "sum", "where"}, l.Kind)
 	}) {
 		return protocol.FormulaLayers.Version()
@@ -128,10 +129,12 @@ const (
 	// MaxWidth is the maximum length of an axis. It keeps int8 dot products from overflowing an
 	// int32, because each term is at most 128·127.
 	MaxWidth      = 1 << 17
-	maxExample    = 1 << 24 // values per example in one layer
+	maxExample    = 1 << 24 // maximum number of values that one layer holds for one example
 	MaxParameters = 1 << 28
-	maxValues     = 1 << 26 // values per example in all layers combined
-	maxWindows    = 1 << 28 // values in all windows of a convolution
+	maxValues     = 1 << 26 // maximum number of values that all layers together hold for one example
+	// maxWindows limits the size of a convolution, measured as kernel positions × padded pixels ×
+	// channels. The larger of the input and output channel counts is used.
+	maxWindows = 1 << 28
 )
 
 // layerKind describes one kind of layer and how to build it.
@@ -202,7 +205,9 @@ func (s Spec) CheckLayer(i int, fields string) error {
 	}
 	allowed := append(strings.Fields(fields), "name", "kind", "from")
 	if _, ok := kinds[l.Kind]; ok {
-		allowed = append(allowed, "frozen") // Compile rejects it if the layer has no parameters
+		// Any known kind of layer may set "frozen" here. Compile later rejects the setting on a
+		// layer that has no parameters.
+		allowed = append(allowed, "frozen")
 	}
 	if i == len(s.Layers)-1 {
 		allowed = append(allowed, "repeats")

@@ -12,14 +12,15 @@ import (
 // ChannelsLast converts the given tensors in place, from PyTorch's channels-first image layout to
 // choir's channels-last layout. The network must be a simple chain of layers.
 func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
-	// After a flatten layer, the image variable holds the shape before flattening. It is reset once
-	// a dense layer has read the flattened image.
+	// PyTorch and choir flatten images in different orders, so a dense layer that reads a flattened
+	// image needs its weights reordered. The variable `image` holds the image's shape from the
+	// flatten layer until that dense layer, and is nil otherwise.
 	in, image := n.spec.Input, []int(nil)
 	for i := range n.nodes {
 		at := &n.nodes[i]
 		w, found := file[at.name+".weight"]
 		reorder := func(shape []int, axes ...int) {
-			// FromFile reports missing tensors and size mismatches.
+			// Skip a tensor that is missing or has the wrong size. FromFile reports those errors.
 			if found && flat.NumElements(shape) == flat.NumElements(w.Shape) {
 				w.Body = raw.Bytes(onnx.Permuted(raw.Floats(w.Body), shape, axes))
 				file[w.Name] = w
@@ -37,7 +38,9 @@ func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
 					"reads the whole flattened image",
 					at.name)
 			}
-			image = in // treat the layer's input as a flattened image
+			// This dense layer reads a whole image without a flatten layer before it. Reorder its
+			// weights as if the image had been flattened.
+			image = in
 			fallthrough
 		case at.kind == "dense" && image != nil:
 			reorder([]int{at.width, image[2], image[0], image[1]}, 0, 2, 3, 1)

@@ -29,9 +29,9 @@ type TrainConfig struct {
 	// but not when predicting. The model then predicts as if all classes were equally frequent. It
 	// requires the softmax loss.
 	LogitAdjustment bool
-	// Negatives enables sampled softmax. It is the number of classes that each step samples in
-	// addition to the batch's target classes; the step computes outputs only for these classes. 0
-	// means that all outputs are computed. See Network.CheckNegatives.
+	// Negatives enables sampled softmax. Each training step then computes outputs only for the
+	// batch's target classes and for this number of randomly sampled classes. 0 means that all
+	// outputs are computed. See Network.CheckNegatives.
 	Negatives int
 	// Adjust, if not nil, may modify a batch's mean gradient before clipping, for example to add
 	// FedProx's proximal term or SCAFFOLD's correction. It is called once per range of parameters.
@@ -41,8 +41,9 @@ type TrainConfig struct {
 	// yield the CPU to other work.
 	Pause func()
 	// Redraw, if not nil, is called on the training goroutine before each epoch, with epochs
-	// counted from 0. It may write new ids to the examples (see DrawNegatives). Because these ids
-	// are not known in advance, the trainer then assumes that any embedding row may change.
+	// counted from 0. It may write new ids to the examples, for example to sample new negative
+	// items (see DrawNegatives). Because these ids are not known in advance, the trainer then
+	// assumes that any embedding row may change.
 	Redraw func(epoch int)
 	// Private, if not nil, enables differentially private training.
 	Private *Private
@@ -91,12 +92,12 @@ type Training struct {
 // goroutine per core.
 type Trainer struct {
 	network *Network
-	sampled *sampledOutput // nil unless TrainConfig.Negatives is set
+	sampled *sampledOutput // state of sampled softmax; nil unless TrainConfig.Negatives is set
 	batch   int
 	loss    losses.Loss     // the network's loss, or its logit-adjusted version
-	passes  []pass          // one for each node
+	passes  []pass          // buffers for the forward and backward passes of each layer
 	x, y    []float32       // a batch of examples and their targets
-	tables  []*tableRowSets // one per node; nil for nodes that are not lookup layers
+	tables  []*tableRowSets // the embedding rows in use, by layer; nil for layers without embeddings
 	touched []flat.Range    // parameters that the current training run may change
 	stepped []flat.Range    // parameters with a gradient in this step
 	// backup holds the initial values of the parameters that training may change, so that they can
@@ -106,9 +107,9 @@ type Trainer struct {
 	matrix         memorySource // the examples passed to Train
 	pcg            rand.PCG
 	rng            *rand.Rand
-	optimiserState // unused by plain SGD
+	optimiserState // gradient and optimiser buffers, which plain SGD does not need
 
-	clipper *clipper // allocated on first use by private training
+	clipper *clipper // clips gradients in private training; allocated on first use
 }
 
 // NewTrainer returns a trainer for batches of the given size.
@@ -138,8 +139,8 @@ func allocateTrainer(network *Network, batch int) *Trainer {
 	return t
 }
 
-// connect allocates the buffers of node i and links its inputs to the outputs of the nodes that it
-// reads.
+// connect allocates the buffers of layer i. It also points the layer's inputs at the output buffers
+// of the layers that feed it.
 func (t *Trainer) connect(i int) {
 	n, p := &t.network.nodes[i], &t.passes[i]
 	if n.root != i {
@@ -158,7 +159,9 @@ func (t *Trainer) connect(i int) {
 	}
 	p.frozen = n.frozen
 	if n.frozen && n.needsGrad {
-		p.grad = make([]float32, n.size()) // unused, but some layers compute it anyway
+		// A frozen layer's parameter gradient is never used. Some kinds of layer compute it anyway,
+		// so they need a buffer for it.
+		p.grad = make([]float32, n.size())
 	}
 	for _, from := range n.inputs {
 		in, din := t.x, []float32(nil)
@@ -200,8 +203,8 @@ func (t *Trainer) Train(
 	return t.run(ctx, params, t.matrix.of(t.network, x, y), x, &cfg)
 }
 
-// run performs the training that the begin method prepared, and restores params if it fails. x
-// holds the examples if they are all in memory, and is nil otherwise.
+// run trains for all epochs, and restores params if training fails. Trainer.begin must have been
+// called first. x holds the examples if they are all in memory, and is nil otherwise.
 func (t *Trainer) run(
 	ctx context.Context, params []float32, from family.Source, x []float32, cfg *TrainConfig,
 ) (Training, error) {
@@ -218,9 +221,9 @@ func (t *Trainer) run(
 	return done, nil
 }
 
-// saveBackup sets t.backup for one training run. If the start argument is a separate, identical
-// copy of params, it serves as the backup. Otherwise saveBackup copies the parameters that training
-// may change.
+// saveBackup sets t.backup, from which the parameters are restored if training fails. If `start` is
+// a separate, identical copy of params, it serves as the backup. Otherwise saveBackup copies the
+// parameters that training may change.
 func (t *Trainer) saveBackup(params, start []float32) {
 	differs := func(r flat.Range) bool {
 		return !bytes.Equal(raw.Bytes(params[r.From:r.To]), raw.Bytes(start[r.From:r.To]))

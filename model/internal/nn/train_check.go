@@ -22,8 +22,8 @@ func (e *DivergedError) Error() string { return e.Where + ": " + ErrDiverged.Err
 func (e *DivergedError) Unwrap() error { return ErrDiverged }
 
 // check returns the number of examples, or an error if the arguments do not match the network. It
-// does not scan for non-finite values, which would add about 10% to a short training run. Instead,
-// diagnose does that if training diverges.
+// does not scan for NaN or infinite values, because that would add about 10% to a short training
+// run. Trainer.diagnose scans for such values later, and only if training diverges.
 func (t *Trainer) check(params, x, y []float32, cfg *TrainConfig) (examples int, err error) {
 	if examples, err = t.checkShapes(params, x, y); err != nil {
 		return 0, err
@@ -83,10 +83,10 @@ func (t *Trainer) checkShapes(params, x, y []float32) (examples int, err error) 
 	return examples, nil
 }
 
-// diagnose returns the error to report after training has failed with err or has produced
-// non-finite parameters. If an initial parameter or an input was already non-finite, the error
-// names that value instead of reporting divergence. diagnose returns nil if err is nil and all
-// parameters that training may have changed are finite.
+// diagnose determines which error to report at the end of training. If training diverged, it checks
+// whether an initial parameter or an input was already NaN or infinite. If so, the error names that
+// value instead of reporting divergence. diagnose returns nil if err is nil and all trained
+// parameters are finite.
 func (t *Trainer) diagnose(err error, params, x []float32, done Training) error {
 	if err == nil && t.firstNonFinite(params) < 0 {
 		return nil

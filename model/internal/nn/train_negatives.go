@@ -18,11 +18,13 @@ import (
 type sampledOutput struct {
 	whole       *dense
 	negatives   int
-	correction  []float32 // value added to each class's logit
+	correction  []float32 // added to each class's logit: -log of its probability of being sampled
 	chosen      rowSet
-	narrowIndex []int32 // index of each target class in the narrow layer
+	narrowIndex []int32 // for each target class, its index among the classes chosen for this step
 
-	params, grad []float32 // parameters and gradient of the narrow layer
+	// params and grad hold the parameters and gradient of a reduced output layer, which has only
+	// the classes chosen for this step.
+	params, grad []float32
 }
 
 // ErrNegatives is returned for a model that does not support TrainConfig.Negatives.
@@ -64,7 +66,8 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 	n, width := len(s.chosen.list), s.whole.outputs
 	narrow, q := dense{positions: 1, inputs: s.whole.inputs, outputs: n}, *p
 	q.params, q.grad, q.dout = s.params[:narrow.size()], s.grad[:narrow.size()], p.out
-	for row := range narrow.inputs + 1 { // the last row is the bias
+	// Copy the weights of the chosen classes. The extra row at the end holds their biases.
+	for row := range narrow.inputs + 1 {
 		for k, class := range s.chosen.list {
 			q.params[row*n+k] = p.params[row*width+int(class)]
 		}
@@ -73,7 +76,9 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 		q.params[narrow.weights()+k] += s.correction[class]
 	}
 	narrow.forward(&q)
-	for i, k := range y { // An example's own target is always chosen, so undo its correction.
+	// The correction compensates for classes that are only sometimes sampled. An example's own
+	// target class is always included, so remove the correction from that logit.
+	for i, k := range y {
 		q.out[i*n+int(k)] -= s.correction[s.chosen.list[int(k)]]
 	}
 	loss = kernel.SoftmaxCrossEntropy(q.out[:p.n*n], y, p.n, n, 1/float32(p.n)) / float64(p.n)
@@ -90,7 +95,9 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 	return loss
 }
 
-// choose selects the classes for a step, and replaces each target in y with its index among them.
+// choose selects the classes whose outputs a training step computes: the batch's target classes,
+// and s.negatives random draws. It replaces each target in y with that class's index among the
+// selected classes.
 func (s *sampledOutput) choose(p *pass, y []float32) {
 	s.chosen.clear()
 	for i, target := range y {

@@ -12,11 +12,12 @@ import (
 // optimiser applies them.
 type optimiserState struct {
 	grad             []float32 // mean gradient over the examples of a step
-	chunkSum         []float32 // gradient accumulated over chunks, if a step exceeds one batch
+	chunkSum         []float32 // gradient summed over batches, if one step spans several batches
 	moment1, moment2 []float32 // per-parameter optimiser state
 }
 
-// begin allocates the buffers, or clears the ranges that training may change.
+// begin prepares zeroed gradient and optimiser buffers for a training run. When it reuses a buffer,
+// it clears only the parameter ranges that the run may change.
 func (s *optimiserState) begin(size int, touched []flat.Range, o Optimiser) {
 	zeroed := func(buffer *[]float32, wanted bool) {
 		if wanted && len(*buffer) != size {

@@ -8,7 +8,8 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// travelOptimisers lists the optimisers that Travel supports.
+// travelOptimisers lists the optimisers for which TrainConfig.Travel can compute how far training
+// moves a parameter.
 var travelOptimisers = []string{"", "sgd", "gd", "momentum", "nesterov"}
 
 // Travel returns how far training with cfg would move a parameter whose gradient is always 1. This

@@ -5,9 +5,9 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// where is a layer that selects elementwise between two inputs. It outputs the second input where
-// the first is positive, and the third input elsewhere. Masking, maximum and clamping are built
-// from it. The first input gets no gradient.
+// where is a layer with three inputs: a condition and two alternatives. For each element, it
+// outputs the second input if the condition is positive, and the third input otherwise. Masking,
+// maximum and clamping are built from this layer. The condition gets no gradient.
 type where struct {
 	stateless
 	shape []int

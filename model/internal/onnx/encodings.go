@@ -19,8 +19,9 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	if s.Inputs() != schemas.InputsPiecewise {
 		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, p)})
 	}
-	// The column may have more features than piecewise-linear segments. The extra features,
-	// including the missing-value indicator, get a slope of 0.
+	// The column is encoded as one feature per piecewise-linear segment, but it may have more
+	// features than segments. The extra features, including the missing-value indicator, get a
+	// slope of 0.
 	width, ramps := schemas.WidthOf(s, c), len(p.Slopes)
 	padded := func(what string, v []float32) string {
 		return g.Floats(what, []int{width}, append(v[:len(v):len(v)], make([]float32, width-len(v))...))
@@ -50,8 +51,8 @@ func (g *Graph) oneHotToID(hot string, n int) string {
 	return g.Binary("MatMul", hot, g.Floats("places", []int{n, 1}, places))
 }
 
-// oneHotToIndex converts a one-hot vector of n values to its 0-based index. If all values are zero,
-// the result is the missing argument.
+// oneHotToIndex converts a one-hot vector of n values to its 0-based index. If the vector is all
+// zeros, the result is the value of `missing`.
 func (g *Graph) oneHotToIndex(hot string, n int, missing float32) string {
 	at := g.Binary("Sub", g.oneHotToID(hot, n), g.Scalar(1))
 	return g.Op("Where", []string{g.Binary("Less", at, g.Scalar(0)), g.Scalar(missing), at})
@@ -69,8 +70,9 @@ func (g *Graph) optionalBoolean(s *schemas.Schema, t *schemas.Statistics, i int)
 	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(instead), x})
 }
 
-// boolean encodes x, which is 0 or 1. The encoding is a bin number if the binned argument is true.
-// Otherwise it is a one-hot vector if the width is 2, or else x itself.
+// boolean adds the operators that encode x, which is 0 or 1. If `binned` is true, the result is the
+// bin number x+1. If not, and the width is 2, the result is a one-hot vector. In all other cases it
+// is x itself.
 func (g *Graph) boolean(x string, width int, binned bool) string {
 	switch {
 	case binned:

@@ -71,8 +71,8 @@ var dtypeNumbers = map[string]Type{"F64": 11, "F32": 1, "F16": 10, "BF16": 16,
 // FillInitializers returns a copy of a third-party ONNX file, whose graph declares its weights as
 // inputs, with the given tensors added as initialisers.
 func FillInitializers(file []byte, all []safetensors.Tensor) []byte {
-	// Protobuf readers merge a second graph field into the first, so the appended initialisers
-	// supply the values of the inputs.
+	// Append the tensors as a second graph field. Protobuf readers merge it into the file's
+	// existing graph, where the tensors become the values of the inputs with the same names.
 	var graph message
 	for _, t := range all {
 		graph.repeated(5, []message{tensor(t.Name, dtypeNumbers[t.DType], t.Shape, t.Body)})

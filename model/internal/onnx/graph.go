@@ -164,8 +164,9 @@ func (g *Graph) QuantisedRows(x string, width int) string {
 	return g.Op("DequantizeLinear", []string{q, scale, zero}, axis)
 }
 
-// FakeQuantise applies QuantisedRows to x and restores its shape if the model is int8. Otherwise it
-// returns x unchanged.
+// FakeQuantise simulates the rounding that an int8 layer applies to its input. It quantises and
+// dequantises each row of x, and keeps the shape of x. If the model is not int8, it returns x
+// unchanged.
 func (g *Graph) FakeQuantise(x string, width int) string {
 	if !g.Quantised {
 		return x
@@ -192,7 +193,7 @@ func (g *Graph) file(description string) ([]byte, error) {
 	graph.repeated(12, g.outputs)
 	graph.repeated(13, g.types)
 	m = make(message, 0, len(graph)+1<<12)
-	m.integer(1, 8) // IR version
+	m.integer(1, 8) // field 1 is the version of the ONNX file format (IR version)
 	m.text(2, "choir")
 	m.bytes(7, graph)
 	m.bytes(8, opsetImport("", 13))
@@ -209,9 +210,9 @@ func (g *Graph) file(description string) ([]byte, error) {
 // bytes.
 const maxONNX = 1<<31 - 1<<24
 
-// AlignLayouts converts the values to a common axis order and returns their names. The order is
-// channels-first if any value is channels-first. The second result holds the shape and axis order
-// for a value that is computed elementwise from them.
+// AlignLayouts prepares the inputs of an elementwise operator by converting them to a common axis
+// order. That order is channels-first if any input is channels-first. It returns the names of the
+// converted inputs, and a Value with the shape and axis order of the operator's result.
 func (g *Graph) AlignLayouts(in []Value) (names []string, like Value) {
 	order := g.ToChannelsLast
 	for _, v := range in {

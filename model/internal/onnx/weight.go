@@ -15,7 +15,7 @@ type Weight struct {
 	Shape  []int
 	Floats []float32
 	int8s  []int8
-	scales []float32 // quantisation scales of int8s, one per index along axis
+	scales []float32 // quantisation scales of the int8 values, one per index of the axis given below
 	axis   int
 }
 
@@ -93,15 +93,17 @@ func (g *Graph) AddWeight(w Weight) string {
 	return g.Op("DequantizeLinear", []string{q, scales}, IntAttribute("axis", w.axis))
 }
 
-// Description is the key of the metadata property that describes a model. Scales is the suffix
-// appended to the name of an int8 weight to name its scales.
+// Description is the key of the metadata property that describes a model. Scales is a name suffix:
+// the quantisation scales of an int8 weight tensor are stored under the tensor's name followed by
+// Scales.
 const (
 	Description = "choir"
 	Scales      = ".scale"
 )
 
-// StoreInMetadata stores a tensor in the file's metadata. Use it for tensors that appear in the
-// graph only in a derived form, so that they can be restored on import.
+// StoreInMetadata stores a tensor in the ONNX file's metadata. Use it when the graph contains only
+// values that were computed from the tensor, so that an import can still restore the original
+// tensor.
 func (g *Graph) StoreInMetadata(name string, values []float32) {
 	g.metadata = append(g.metadata,
 		property(Description+":"+name, base64.StdEncoding.EncodeToString(raw.Bytes(values))))
@@ -144,8 +146,8 @@ func Weights(l flat.Layout, params []float32, quantised []flat.Int8Tensor) []Wei
 
 // table is an embedding table in a graph.
 type table struct {
-	floats        string // set for a float32 table
-	int8s, scales string // set for an int8 table, which has one scale per row
+	floats        string // name of the float32 tensor; empty for an int8 table
+	int8s, scales string // names of the int8 tensor and its per-row scales; empty for a float32 table
 	dim           int
 }
 

@@ -41,7 +41,7 @@ func (r *reader) fields(b []byte) iter.Seq[field] {
 	}
 }
 
-// knownFields has the field numbers of the main messages in onnx 1.24.
+// knownFields lists the protobuf field numbers that ONNX 1.24 defines for its main message types.
 var knownFields = map[string][]protowire.Number{
 	"ModelProto":     {1, 2, 3, 4, 5, 6, 7, 8, 14, 20, 25, 26},
 	"GraphProto":     {1, 2, 5, 10, 11, 12, 13, 14, 15, 16},
@@ -50,7 +50,8 @@ var knownFields = map[string][]protowire.Number{
 	"TensorProto":    {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16},
 }
 
-// message is like fields for a message listed in knownFields. It records and skips unknown fields.
+// message iterates over the fields of the protobuf message b, whose type name must be a key of
+// knownFields. It skips fields that are not listed there, and records them in r.unknown.
 func (r *reader) message(name string, b []byte) iter.Seq[field] {
 	return func(yield func(field) bool) {
 		known := knownFields[name]
@@ -95,8 +96,8 @@ func (r *reader) int(f field) int64 {
 	return int64(n)
 }
 
-// reserve subtracts n from r.listBudget, which limits the memory used for lists. It reports whether
-// reading can continue.
+// reserve counts n more list elements against the per-file limit, which bounds memory use. It
+// records an error if the limit is exceeded, and reports whether reading can continue.
 func (r *reader) reserve(n int) bool {
 	if r.listBudget -= n; r.listBudget < 0 {
 		r.fail(errTooLarge)

@@ -20,11 +20,14 @@ const (
 	// MaxBytes is the maximum combined size of an ONNX file and its external data.
 	MaxBytes = 512 << 20
 
-	// limit on the length of a graph's lists (nodes, constants, inputs, outputs) and on a node's
-	// inputs
+	// maxEntries is the maximum number of nodes, constants, inputs or outputs in a graph. It is
+	// also the maximum number of inputs of one node.
 	maxEntries = 1 << 16
-	maxList    = 1 << 26 // limit on integers and strings per file; decoding can enlarge each eightfold
-	maxRank    = 16
+	// maxList is the maximum number of integers and strings in a file's lists. The limit on the
+	// file size is not enough, because a decoded element can be eight times as large as its
+	// encoding.
+	maxList = 1 << 26
+	maxRank = 16
 )
 
 // DynamicDim marks an axis whose length is not fixed in the file, such as the batch axis.
@@ -41,7 +44,8 @@ type Graph struct {
 	Nodes     []Node             // in the file's order, without Constant nodes
 	Constants map[string]*Tensor // initialisers, and the outputs of Constant nodes
 
-	UnknownFields modelimport.UnknownKeys // fields in the file that are not in the known onnx.proto
+	// protobuf fields in the file that this parser does not recognise
+	UnknownFields modelimport.UnknownKeys
 }
 
 // A Value is an input or an output of a graph.
@@ -196,7 +200,9 @@ func (r *reader) value(b []byte) Value {
 			v.Name = r.string(f)
 		}
 	}
-	for f := range r.fields(r.child(r.child(b, 2), 1)) { // type.tensor_type
+	// Read the nested protobuf message type.tensor_type, which holds the element type and the
+	// shape.
+	for f := range r.fields(r.child(r.child(b, 2), 1)) {
 		switch f.number {
 		case 1:
 			v.Type = Type(r.int(f))

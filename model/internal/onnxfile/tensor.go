@@ -88,7 +88,8 @@ func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 			name = r.string(f)
 		case 9:
 			raw = r.bytes(f)
-			// cap the slice, so that appending cannot overwrite the file's bytes
+			// Limit the slice's capacity, so that appending to it cannot overwrite the file's
+			// bytes.
 			raw = raw[:len(raw):len(raw)]
 		case 10:
 			raw = r.fixed(raw, f, protowire.Fixed64Type)
@@ -124,8 +125,9 @@ func (r *reader) count(t *Tensor, dims []int64) int {
 		r.fail(errMalformed)
 		return 0
 	}
-	// The bound variable counts a zero-length axis as 1, so that the size limit also applies to the
-	// other axes of an empty tensor.
+	// A tensor with a zero-length axis has no elements, but its other axes must still obey the size
+	// limit. The limit is therefore checked against a second product, `bound`, which counts a
+	// zero-length axis as 1.
 	count, bound := 1, 1
 	for _, n := range dims {
 		length := r.checkDim(n)

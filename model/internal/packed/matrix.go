@@ -7,7 +7,8 @@ package packed
 import "choir.example/model/kernel"
 
 const (
-	// smallMatrix is the number of weights up to which a matrix stays in the cache in any layout.
+	// smallMatrix is the maximum number of weights in a matrix that is left unpacked. A matrix of
+	// this size fits in the CPU cache in any layout.
 	smallMatrix = 1 << 15
 	// Input rows are processed in groups called bands. Each band is multiplied by all weight panels
 	// before the next band starts. A band's inputs and outputs should fit in the L2 cache
@@ -44,10 +45,10 @@ func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 	}
 }
 
-// MultiplyWindows is like MultiplyRows, but its input rows are the convolution windows of an image.
-// The lines argument is the height of the output image, and the rows argument is the number of
-// windows in each line. The matrix a describes the windows of the first line. The down argument is
-// the distance in the input from one line to the next.
+// MultiplyWindows computes dst = act(x·W + bias), where each row of x is one convolution window of
+// an image. The output image is `lines` pixels high and `rows` pixels wide. The matrix `a`
+// describes the windows for the first line of the output. The windows of each further line start
+// `down` elements later in the input.
 func (w *Matrix) MultiplyWindows(
 	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
 ) {
@@ -60,12 +61,14 @@ func (w *Matrix) MultiplyWindows(
 
 func (w *Matrix) band() int { return max(bandRows, bandValues/(w.depth+w.columns)) }
 
-// multiply computes the product for one band.
+// multiply multiplies one group of input rows by the weights, and applies the bias and the
+// activation. Callers choose the size of the group to suit the CPU cache.
 func (w *Matrix) multiply(
 	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
 ) {
 	each := kernel.Epilogue{Bias: e.Bias}
-	// ReLU is the only activation that the product kernel applies at no extra cost.
+	// The matrix product kernel can apply ReLU at no extra cost. Any other activation is applied in
+	// a separate pass below.
 	if e.Activation == kernel.ReLU {
 		each.Activation = kernel.ReLU
 	}

@@ -83,9 +83,10 @@ func (c Conv) factor(point, tap int) float64 {
 // line returns the width in pixels of the padded input that a row of tiles covers.
 func (w *Winograd) line() int { return w.tileCols*w.step() + w.Kernel - 1 }
 
-// plane returns the distance between two planes of a work buffer. A plane holds one of the 36
-// transformed points for all tiles that are processed together, with n values per tile. The
-// distance includes one extra cache line, so that the planes map to different cache sets.
+// plane returns the distance between two consecutive matrices (planes) in a work buffer. The buffer
+// has one matrix for each of the 36 points of a transformed tile. Each matrix has a row of n values
+// for every tile that is being processed. The distance includes one extra cache line, so that the
+// matrices map to different cache sets.
 func (w *Winograd) plane(n int) int { return w.band*w.tileCols*n + 16 }
 
 // strip returns the size of a buffer for the pixels that one row of tiles covers.
@@ -107,8 +108,9 @@ func (w *Winograd) Convolve(dst, image, work []float32, e kernel.Epilogue) {
 		}
 		for p := range w.weights {
 			var bias kernel.Epilogue
-			// Add the bias at point (1, 1), which contributes exactly once to every output of its
-			// tile.
+			// Add the bias to the transformed tile at position (1, 1). The output transform adds
+			// this position exactly once to every output pixel of the tile, so each pixel receives
+			// the bias.
 			if p == tileSide+1 {
 				bias.Bias = e.Bias
 			}

@@ -45,7 +45,7 @@ func (e *Ensemble) Advance(params []float32, sum []int64) {
 // "Hierarchical Shrinkage"). A leaf without rows gets its parent's Newton step.
 func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 	k, first := m.outputs, 1<<m.Depth
-	// indexed by tree node, then by output
+	// Both slices are indexed by tree node, and then by model output.
 	sums, steps := make([]gradSums, 2*first*k), make([]float64, 2*first*k)
 	t.read(sums[first*k:], m.leavesOffset(), fixedPointOne, m.Objective.hessianUnit())
 	for i := first*k - 1; i >= k; i-- {
@@ -57,7 +57,9 @@ func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 	}
 	shrink := shrinkage(weight / float64(k))
 	for i := k; i < len(sums); i++ {
-		parent := i/k/2*k + i%k // the root's parent is the unused node 0
+		// Find the index of the same output in the parent tree node. The root's parent is node 0,
+		// which is otherwise unused and holds zeros.
+		parent := i/k/2*k + i%k
 		steps[i] = steps[parent]
 		if sums[i] != sums[parent] {
 			steps[i] -= (sums[i].g + float64(steps[parent]*sums[i].h)) / (sums[i].h + shrink)

@@ -2,8 +2,8 @@ package trees
 
 import "choir.example/internal/job/family"
 
-// Bounds returns the valid range of each sum in a vector computed from at most the given number of
-// rows.
+// Bounds returns the valid range of each sum in an update vector (see Contribute), assuming that at
+// most the given number of rows contributed to it.
 func (e *Ensemble) Bounds(rows int64) []family.Span {
 	const limit = (maxDigit + 1) << digitBits
 	row, at, cells := e.Objective.maxMagnitude(), e.histogramsOffset(), e.allCells
@@ -16,9 +16,9 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 		span(at+1, cells, 2, 0, int64(e.units.maxPerRow.h))}
 }
 
-// Examples returns the number of rows that contributed to a vector. Inputs whose bins are grouped
-// (see cells) have a row count for each range of bins, and these counts add up to the number of
-// rows. If no input is grouped, the number is unknown and Examples returns 0.
+// Examples returns the number of rows that contributed to an update vector. The vector includes row
+// counts only for ordered inputs that have more bins than histogram cells. If the model has no such
+// input, the number is unknown and Examples returns 0.
 func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	for input := 0; input < len(e.Inputs) && rows == 0; input++ {
 		for at := binRangesOffset + input*numBinRanges; at < binRangesOffset+(input+1)*numBinRanges; at++ {
@@ -28,9 +28,9 @@ func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	return rows
 }
 
-// minChildWeight returns the minimum sum of Hessians on each side of a split. This minimum enforces
-// LeafRows, because histograms do not count rows. It is LeafRows times the largest Hessian that one
-// row can have, so fewer rows cannot reach it.
+// minChildWeight returns the minimum sum of Hessians on each side of a split. Histograms hold no
+// row counts, so the LeafRows setting is enforced through this sum instead. The minimum is LeafRows
+// times the largest Hessian that one row can have, so a side with fewer rows cannot reach it.
 func (e *Ensemble) minChildWeight() float64 {
 	row := e.Objective.maxHessianSum()
 	if u := e.units; u.dithered {

@@ -15,15 +15,16 @@ func (e *Ensemble) Coarse() *Ensemble { return newEnsemble(e.Shape, true) }
 // histogramUnits describes how histograms quantise derivatives. g and h are the numbers of low bits
 // dropped from a gradient and a Hessian.
 type histogramUnits struct {
-	g, h      uint
-	dithered  bool
-	maxPerRow gradPair // the largest magnitudes that one row contributes, in histogram units
+	g, h     uint
+	dithered bool
+	// the largest absolute gradient and Hessian of one row, after dropping those bits
+	maxPerRow gradPair
 }
 
-// histogramUnitsOf returns the quantisation units of an ensemble's histograms. If the inputs allow
-// only a few distinct rows, even a coarse ensemble (see Coarse) keeps the fine units. This is
-// because identical rows are always rounded in the same direction, so their rounding errors do not
-// average out.
+// histogramUnitsOf returns the precision to which an ensemble's histograms round gradients and
+// Hessians. An ensemble made by Coarse normally uses a lower precision. However, it keeps the usual
+// precision if the inputs have only a few possible combinations of values. Many rows are then
+// identical and are rounded in the same direction, so their rounding errors would not average out.
 func histogramUnitsOf(e *Ensemble) histogramUnits {
 	row := e.Objective.maxMagnitude()
 	if !e.coarse || e.hasFewDistinctRows() {
@@ -63,10 +64,10 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	}
 }
 
-// mergeFactor returns how many adjacent histogram cells are merged into one before sending, at the
-// given tree level. Only inputs whose bins are grouped (see cells) are merged. Deeper levels merge
-// more, because each level has twice as many tree nodes as the previous one, each with half the
-// rows.
+// mergeFactor returns how many adjacent histogram cells a node merges into one before it sends its
+// update, at the given tree level. Merging applies only to ordered inputs that have more bins than
+// histogram cells. Deeper levels merge more cells, because each level has twice as many tree nodes
+// as the previous one, each with half the rows.
 func (e *Ensemble) mergeFactor(level int) int {
 	if !e.coarse {
 		return 1
@@ -75,8 +76,8 @@ func (e *Ensemble) mergeFactor(level int) int {
 }
 
 const (
-	fineLevel = 2 // the deepest level that compares all thresholds
-	minBins   = 4 // minimum number of thresholds that a level compares
+	fineLevel = 2 // the deepest tree level at which histogram cells are not merged
+	minBins   = 4 // merging cells leaves at least this number of candidate thresholds
 )
 
 // sentCells returns the number of cells that a node sends for an input's histogram, after adjacent

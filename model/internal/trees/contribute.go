@@ -7,14 +7,16 @@ import "math/bits"
 // the Hessian into one int64, with the Hessian in the low bits, so one addition updates both.
 const (
 	histogramShift = 4
-	// packedBlocks is the number of blocks (2^18 rows) that packed histograms can accumulate
-	// without overflow.
+	// packedBlocks is the number of row blocks (2^18 rows in total) that can be added to the int64
+	// histogram cells without overflow. The cells must then be moved to the update vector and
+	// cleared.
 	packedBlocks = 1 << 18 / blockRows
 )
 
-// hessianBits returns the number of low bits that hold the Hessian in a packed cell. In
-// classification, a row's gradient and Hessian are both below 2^13, and 33 bits remain for the
-// gradient. In regression, a row's Hessian is 1, which leaves 45 bits for gradients within ±2^18.
+// hessianBits returns how many low bits of an int64 histogram cell hold the Hessian sum. The
+// remaining bits hold the gradient sum. In classification, a row's gradient and Hessian are both
+// below 2^13, and 33 bits remain for the gradient sum. In regression, a row's Hessian is 1, which
+// leaves 45 bits for summing gradients within ±2^18.
 func (e *Ensemble) hessianBits() uint {
 	return uint(18+bits.Len(uint(e.Objective.hessianUnit())>>histogramShift)) % 64
 }
@@ -23,30 +25,36 @@ func (e *Ensemble) hessianBits() uint {
 type workspace struct {
 	router      router
 	derivatives []gradPair
-	hashes      []uint64 // per-row hashes, used for dithering
-	pairs       []int64  // packed gradient and Hessian, by gradient (see maxSplitGradients) and row
-	cells       binBlock // the histogram cell of each bin in the current block
-	cellOf      []uint16 // maps each bin of a grouped input to its histogram cell
-	histograms  []int64  // packed gradient and Hessian sums
-	leaves      []int64
+	hashes      []uint64 // a hash of each row, used as the random number for stochastic rounding
+	// Each element of pairs holds a gradient and its Hessian in one int64. A row may have several
+	// gradients (see maxSplitGradients). The slice holds the first gradient of all rows, then the
+	// second, and so on.
+	pairs      []int64
+	cells      binBlock // the current block of rows, with each bin replaced by its histogram cell
+	cellOf     []uint16 // maps bins to histogram cells, for inputs that have more bins than cells
+	histograms []int64  // histogram cells, each with a gradient sum and a Hessian sum in one int64
+	leaves     []int64
 }
 
-// Contribute returns the vector of gradient sums and histograms that rows contribute to the model's
-// next training step.
+// Contribute computes a node's update vector for the model's next training step. The vector holds
+// the gradient sums and histograms of the given rows.
 func (e *Ensemble) Contribute(params []float32, rows *Rows) ([]int32, error) {
 	s := e.newStepAccumulator(params)
 	s.add(rows)
 	return s.finish()
 }
 
-// stepAccumulator accumulates the vector of one training step over any number of Rows.
+// stepAccumulator builds the update vector of one training step. The examples may be added in
+// several parts, each of which is a Rows value.
 type stepAccumulator struct {
 	*paramView
 	w      *workspace
 	p      stepPlan
 	vector []int32
 	d      digits
-	packed int // blocks added to the workspace's histograms since the last unpack
+	// packed is the number of row blocks that were added to the workspace's histograms since the
+	// histograms were last moved to the vector.
+	packed int
 }
 
 func (e *Ensemble) newStepAccumulator(params []float32) *stepAccumulator {
@@ -97,7 +105,7 @@ func (s *stepAccumulator) add(rows *Rows) {
 	}
 }
 
-// finish returns the vector, and returns the workspace to the pool.
+// finish returns the completed update vector, and puts the scratch buffers back in their pool.
 func (s *stepAccumulator) finish() ([]int32, error) {
 	defer s.workspaces.Put(s.w)
 	s.w.unpack(s.Ensemble, &s.d, s.p)
@@ -112,7 +120,8 @@ func (s *stepAccumulator) finish() ([]int32, error) {
 
 // begin prepares the buffers for a step.
 func (w *workspace) begin(m *paramView, p stepPlan) {
-	// already zero, because unpack clears them
+	// The histograms need no clearing here, because workspace.unpack cleared them at the end of the
+	// previous step.
 	w.histograms = resize(w.histograms, m.countedCells()+1<<16)
 	w.leaves = resize(w.leaves, m.histogramsOffset()-m.leavesOffset())
 	clear(w.leaves)
@@ -126,8 +135,9 @@ func (w *workspace) begin(m *paramView, p stepPlan) {
 	}
 }
 
-// holdOut adds the derivatives of the calibration rows to separate sums, stored after the leaf
-// sums. It then zeroes those derivatives, so that the trees do not fit them.
+// holdOut excludes from tree fitting the rows that are held out to calibrate a prediction interval.
+// It adds their gradients and Hessians to separate sums at the end of w.leaves, and then zeroes
+// them in w.derivatives.
 func (w *workspace) holdOut(outputs int, held []bool) {
 	sums := w.leaves[len(w.leaves)-2*outputs:]
 	for i, d := range w.derivatives {
@@ -180,7 +190,8 @@ func (w *workspace) pack(e *Ensemble, p stepPlan, rows int) (fractions, wholes i
 	return fractions, wholes
 }
 
-// group maps the bins of a block to histogram cells.
+// group fills w.cells with a copy of the block b in which each bin number is replaced by the index
+// of its histogram cell.
 func (w *workspace) group(e *Ensemble, b binBlock) {
 	w.cells = binBlock{b.rows, resize(w.cells.bins, len(b.bins)+blockRows)}
 	for _, input := range e.binnedInputs {
@@ -227,8 +238,9 @@ func add(sums []int64, width int, places []uint8, cells []uint16, pairs []int64)
 	}
 }
 
-// histogramQuad holds four histograms of the same width. The arrays are larger than the histograms,
-// so that the compiler can omit bounds checks.
+// histogramQuad holds the histograms of four inputs, so that one pass over the rows can fill all
+// four. The histograms must have the same number of cells. The arrays are larger than the
+// histograms, so that the compiler can omit bounds checks.
 type histogramQuad struct {
 	sums  [4]*[1 << 16]int64
 	cells [4]*[blockRows]uint16
@@ -251,7 +263,8 @@ func (f *histogramQuad) add(width uint16, places []uint8, pairs []int64) {
 	}
 }
 
-// unpack adds the packed histograms to the vector d, and clears them.
+// unpack splits each int64 histogram cell of the workspace into its gradient sum and its Hessian
+// sum, and adds both to the update vector d. It then clears the cells.
 func (w *workspace) unpack(e *Ensemble, d *digits, p stepPlan) {
 	first, hessianBits := e.histogramsOffset(), e.hessianBits()
 	for level, histograms := range p.levels {

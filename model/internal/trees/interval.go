@@ -51,7 +51,8 @@ func (w intervalObjective) gradients(outputs, y []float32, d []gradPair) {
 func (w intervalObjective) base(all []gradSums, leaf []float64) {
 	w.Squared.base(all, leaf)
 	for k, logit := range w.logits {
-		// 0.55 is the scale of a logistic distribution with variance 1
+		// Place each end of the initial interval at the corresponding quantile of a logistic
+		// distribution with variance 1. The scale of that distribution is 0.55.
 		leaf[1+k] = leaf[0] + float64(logit*.55)
 	}
 }
@@ -65,12 +66,13 @@ func (w intervalObjective) step(leaf []float64, rate float64) {
 	}
 }
 
-// calibrate adjusts a leaf's Newton step for each end of the interval. It subtracts the root's
-// step, which all leaves share, and adds a step computed from the calibration rows instead. Without
-// calibration rows, that step is computed from all rows.
+// calibrate adjusts a leaf's Newton step for each end of the prediction interval, so that the
+// held-out calibration rows determine the interval's overall width. All leaves inherit the root's
+// Newton step. calibrate replaces this inherited part with a step computed from the calibration
+// rows, or from all rows if none are held out.
 //
-// The added step is scaled up, so that the ends have converged by the time early stopping finds the
-// best predicted value.
+// The replacement step is scaled up, so that the ends have converged by the time early stopping
+// finds the best predicted value.
 func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate float64) {
 	for k := 1; k < len(leaf); k++ {
 		shared := root[k]
@@ -81,16 +83,18 @@ func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate f
 	}
 }
 
-// calibrator is an objective that uses held-out calibration rows, which the trees do not fit.
+// calibrator is implemented by objectives that calibrate their predictions on held-out rows. The
+// trees are not fitted to those rows.
 type calibrator interface {
 	// calibrate adjusts the Newton steps of a leaf, given the root's steps and the gradient sums of
 	// the calibration rows.
 	calibrate(leaf, root []float64, held []gradSums, rate float64)
 }
 
-// maxDistinctWithoutHoldOut is a threshold on the number of distinct rows that the inputs allow. Up
-// to this number, no rows are held out for calibration. Identical rows are always held out
-// together, which would bias the predicted value if there were only a few distinct rows.
+// maxDistinctWithoutHoldOut is a threshold on the number of possible combinations of input values.
+// If a model has at most this number, no rows are held out for calibration. Identical rows are
+// always held out together, so holding out rows would bias the predicted value if there were only a
+// few distinct rows.
 const maxDistinctWithoutHoldOut = 1 << 12
 
 func (e *Ensemble) hasFewDistinctRows() bool {

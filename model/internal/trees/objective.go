@@ -13,14 +13,15 @@ type Objective interface {
 	// 1/fixedPointOne and 1/hessianUnit. Gradients are within ±maxGradient.
 	gradients(outputs, y []float32, d []gradPair)
 	hessianUnit() float64
-	// maxMagnitude returns an upper bound on the magnitudes that the gradients method writes. The
-	// bound also holds when the split search adds up the values of several outputs of a row.
+	// maxMagnitude returns upper bounds on the absolute gradient and Hessian of one output of one
+	// row, in fixed point. The bounds also hold for a sum over several outputs of a row, which the
+	// split search uses when there are many classes.
 	maxMagnitude() gradPair
 	// maxHessianSum returns an upper bound on the total Hessian that one row adds to the histograms
 	// of an input.
 	maxHessianSum() float64
-	// droppedBits returns the number of low bits that coarse histograms round away from a gradient
-	// and a Hessian.
+	// droppedBits returns how many low bits of a gradient and of a Hessian are rounded away in
+	// low-precision histograms (see Ensemble.Coarse).
 	droppedBits() (g, h uint)
 	// base writes the best constant prediction to leaf, given the gradient sums of all rows when
 	// every output is 0.
@@ -35,7 +36,7 @@ type gradPair struct{ g, h int32 }
 
 const (
 	fixedPointOne = 1 << 16
-	maxGradient   = 64 // in standard deviations of a numeric label
+	maxGradient   = 64 // limit on a regression gradient, in standard deviations of the label
 	// maxLogit bounds a Newton step in classification, which would be far too large where the
 	// Hessian is small.
 	maxLogit = 4
@@ -51,8 +52,9 @@ func (Logistic) hessianUnit() float64   { return fixedPointOne }
 func (Logistic) maxMagnitude() gradPair { return gradPair{fixedPointOne, fixedPointOne/4 + 1} }
 func (Logistic) maxHessianSum() float64 { return .25 + maxHessianRounding }
 
-// droppedBits makes coarse histograms round gradients to multiples of 1/16. This increases the
-// variance of the gradients by at most a sixteenth, however rare the label is.
+// droppedBits returns how many low bits of a gradient and a Hessian are rounded away in
+// low-precision histograms (see Ensemble.Coarse). Gradients become multiples of 1/16. This
+// increases their variance by at most a sixteenth, however rare the label is.
 func (Logistic) droppedBits() (g, h uint) { return 12, 11 }
 
 // maxHessianRounding is the maximum amount by which histogram rounding increases the Hessian of a
@@ -90,7 +92,8 @@ func (s Softmax) Outputs() int           { return int(s) }
 func (Softmax) hessianUnit() float64     { return fixedPointOne }
 func (Softmax) droppedBits() (g, h uint) { return Logistic{}.droppedBits() }
 
-// maxMagnitude returns a bound of 1 in fixed point, plus one unit per class for rounding errors.
+// maxMagnitude returns upper bounds on the absolute gradient and Hessian of a row. Both bounds are
+// the fixed-point representation of 1, plus one unit per class to allow for rounding errors.
 func (s Softmax) maxMagnitude() gradPair {
 	return gradPair{fixedPointOne + int32(s), fixedPointOne + int32(s)}
 }
@@ -147,8 +150,8 @@ func (s Softmax) step(leaf []float64, rate float64) {
 // Squared is the squared-error objective for a standardised numeric label.
 type Squared struct{}
 
-// countUnit is the fixed-point Hessian of the squared error. It becomes 1 in histogram units, which
-// keeps the histograms small.
+// countUnit is the Hessian of one row under the squared error, in fixed point. It becomes exactly 1
+// after histograms have dropped their low bits, which keeps the histogram sums small.
 const countUnit = 1 << histogramShift
 
 func (Squared) Outputs() int           { return 1 }
@@ -158,8 +161,10 @@ func (Squared) hessianUnit() float64   { return countUnit }
 func (Squared) maxMagnitude() gradPair { return gradPair{maxGradient * fixedPointOne, countUnit} }
 func (Squared) maxHessianSum() float64 { return 1 }
 
-// droppedBits makes coarse histograms round gradients to multiples of 1/64 of the label's standard
-// deviation. This fine unit is needed because residuals may become much smaller than one deviation.
+// droppedBits returns how many low bits of a gradient and a Hessian are rounded away in
+// low-precision histograms (see Ensemble.Coarse). Gradients become multiples of 1/64 of the label's
+// standard deviation. The unit must be this small because residuals may become much smaller than
+// one standard deviation.
 func (Squared) droppedBits() (g, h uint) { return 10, histogramShift }
 
 func (Squared) gradients(outputs, y []float32, d []gradPair) {

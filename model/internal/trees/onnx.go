@@ -11,7 +11,10 @@ import "choir.example/model/internal/onnx"
 func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx.Value) onnx.Value {
 	m := e.model(params)
 	count, nodes := max(m.numFinished(), 1), 1<<e.Depth
-	var roots, inputs, starts []int // inputs and starts have an entry per tree node, from 1
+	// For each tree node, `inputs` holds the input that the node tests, and `starts` holds the
+	// offset of its lookup table. `roots` holds the index in these slices at which each tree
+	// begins. Tree nodes are numbered from 1, so the first element of each tree is unused.
+	var roots, inputs, starts []int
 	var tables []byte
 	known := map[string]int{}
 	for tree := range count {
@@ -45,8 +48,8 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 	return onnx.Value{Name: sum, Shape: []int{e.outputs}}
 }
 
-// table returns the input that a split tests, and a lookup table in which each bin that goes right
-// is 1.
+// table decodes a split. It returns the index of the input that the split tests, and a lookup table
+// indexed by bin. An entry is 1 if rows in that bin go to the right child, and 0 otherwise.
 func (m *paramView) table(code float32) (input int, right []byte) {
 	s := m.decode(code)
 	right = make([]byte, 1+m.Inputs[s.input].Bins)

@@ -10,23 +10,25 @@ const (
 	// level. Without column sampling, the trees that grow concurrently would all choose the same
 	// splits.
 	colSampleTenths = 7
-	// levelHistograms bounds the size of an update, regardless of the number of inputs. One tree
-	// level may use at most as many histogram cells as this number of full-size histograms of
-	// ordered inputs.
+	// levelHistograms bounds the size of an update, regardless of the number of inputs. The
+	// histograms of one tree level may have at most levelHistograms × (Shape.Bins + 2) cells in
+	// total. Shape.Bins + 2 is the size of the largest histogram of an ordered input.
 	levelHistograms = 1 << 10
 	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits.
 	// These are called the split gradients. If there are more classes, the classes are assigned at
 	// random to this many groups, and the gradients within each group are summed. This is a sketch
 	// as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves still have a value for every class.
 	maxSplitGradients = 4
-	// numBinRanges is the number of ranges into which the bins of an ordered input are divided to
-	// detect unused bins. See stride.
+	// numBinRanges is the number of equal ranges into which the bins of an ordered input are
+	// divided. Nodes count their rows in each range, so that later histograms can omit the upper
+	// bins that no row uses. See paramView.stride.
 	numBinRanges = 8
 )
 
-// cells returns the number of cells in an input's histogram. An ordered input with many bins is
-// grouped: it has one cell for missing values, one for the lowest bin, which often holds most rows,
-// and one for each group of the remaining bins.
+// cells returns the number of cells in an input's histogram. Most inputs have one cell per bin, and
+// one for missing values. An ordered input with many bins has fewer cells: one for missing values,
+// one for the lowest bin (which often holds most rows), and Shape.Bins cells that each cover a
+// group of the remaining bins.
 func (e *Ensemble) cells(input int) int {
 	if in := e.Inputs[input]; !in.Ordered || in.Bins <= e.Bins+1 {
 		return 1 + in.Bins
@@ -36,8 +38,8 @@ func (e *Ensemble) cells(input int) int {
 
 func (e *Ensemble) numSampledInputs() int { return (len(e.binnedInputs)*colSampleTenths + 9) / 10 }
 
-// maxCellsByLevel returns, for each tree level, the maximum total number of histogram cells of the
-// sampled inputs.
+// maxCellsByLevel returns, for each tree level, the maximum number of histogram cells of one tree
+// node. The number is the total over all inputs that column sampling selects for that level.
 func (e *Ensemble) maxCellsByLevel() (room []int) {
 	var cells []int
 	for _, input := range e.binnedInputs {
@@ -54,10 +56,10 @@ func (e *Ensemble) maxCellsByLevel() (room []int) {
 	return room
 }
 
-// maxSentCells returns the maximum number of histogram cells that are sent for one tree node at the
-// given level. Merging cells before sending (see mergeFactor) shortens only the histograms of
-// grouped inputs. The worst case is therefore a sample in which the ungrouped inputs take as much
-// of the level's cell limit as they can.
+// maxSentCells returns the maximum number of histogram cells that an update contains for one tree
+// node at the given level. Each step samples different inputs, up to a limit on their total number
+// of cells. Only some inputs have their cells merged before sending (see mergeFactor). The update
+// is therefore largest when inputs without merging use as much of that limit as possible.
 func (e *Ensemble) maxSentCells(level int) (limit int) {
 	var sent []int
 	left, grouped := e.maxCells[level], 2+e.Bins
@@ -91,7 +93,8 @@ const binRangesOffset = 2
 func (e *Ensemble) leavesOffset() int     { return binRangesOffset + numBinRanges*len(e.Inputs) }
 func (e *Ensemble) histogramsOffset() int { return e.leavesOffset() + 2*e.outputs*(1<<e.Depth+1) }
 
-// countedCells returns the maximum number of histogram cells in a step before any cells are merged.
+// countedCells returns the maximum number of histogram cells that a node computes in one training
+// step. The node may send fewer, because it can merge adjacent cells first.
 func (e *Ensemble) countedCells() (n int) {
 	for level, room := range e.maxCells {
 		n += room * e.splitGradients << level
@@ -102,25 +105,29 @@ func (e *Ensemble) countedCells() (n int) {
 // stepPlan holds the random choices of one training step. They are derived from the parameters, so
 // the nodes and the coordinators compute the same plan.
 type stepPlan struct {
-	// each level's histograms, widest first; empty if no tree grows at that level
+	// levels lists the histograms to compute for each tree level, in decreasing order of their
+	// number of cells. A level's list is empty if no tree grows at that level in this step.
 	levels   [][]histogramLayout
-	grouping []grouping // indexed by input
-	salt     uint64     // salt for the row hashes used in dithering
-	groups   []int      // for each output, the index of its group; see maxSplitGradients
+	grouping []grouping // for each input, the mapping from bins to histogram cells
+	salt     uint64     // salt for the row hashes that drive stochastic rounding
+	// groups assigns each model output to a group. The split search sums the gradients within each
+	// group; see maxSplitGradients.
+	groups []int
 }
 
-// histogramLayout locates the histogram cells of one input. The cells are ordered by gradient (see
-// maxSplitGradients), then by tree node.
+// histogramLayout gives the size and position of one input's histograms at one tree level. There is
+// one histogram for each tree node and each gradient used to choose splits (see maxSplitGradients).
+// The histograms are ordered by gradient, and then by tree node.
 type histogramLayout struct {
 	input                 int
-	cells, offset         int      // size and position in the local workspace
-	merge                 grouping // maps workspace cells to vector cells
-	sentCells, sentOffset int      // size and position in the vector
+	cells, offset         int      // cells per histogram, and their offset, in the node's own buffer
+	merge                 grouping // maps the cells that a node computes to the cells that it sends
+	sentCells, sentOffset int      // cells per histogram, and their offset, in the update vector
 }
 
 // grouping maps bins to histogram cells. Bins 0 and 1 have their own cells. The higher bins are
-// combined into groups, with one cell per group. The stride field is the number of bins per group,
-// the shift field moves the group boundaries, and the last field is the highest cell.
+// combined into groups of `stride` bins, with one cell per group. `shift` moves the boundaries
+// between the groups, and `last` is the index of the highest cell.
 type grouping struct{ stride, shift, last int }
 
 func (g grouping) cell(bin int) int {
@@ -138,7 +145,8 @@ func (g grouping) threshold(cell int) int {
 	return min(max(1+(cell-1)*g.stride-g.shift, 1), MaxBins)
 }
 
-// threshold returns the highest bin of an ordered input that maps to the given cell of the vector.
+// threshold converts a histogram cell of the update vector to a split threshold. It returns the
+// highest bin of the ordered input that falls into that cell.
 func (p *stepPlan) threshold(h histogramLayout, cell int) int {
 	return p.grouping[h.input].threshold(min(h.merge.threshold(cell), h.cells-1))
 }
@@ -190,9 +198,10 @@ func (m *paramView) plan() stepPlan {
 	return p
 }
 
-// stride returns the number of bins per histogram cell. A column with few distinct values leaves
-// its upper bins empty, so the cells cover only the bin ranges in use. The training state stores
-// the number of ranges in use, or 0 if that is not yet known.
+// stride returns the number of bins that share one histogram cell of an input. A column with few
+// distinct values leaves its upper bins empty, so the cells are spread over the lower bins only.
+// For this purpose, the bins are divided into numBinRanges ranges. The training state records how
+// many of the lower ranges are needed to cover all rows, or 0 if that is not yet known.
 func (m *paramView) stride(input int) int {
 	in, reach := m.Inputs[input], wordAt(m.state[reachIndex+input])
 	if m.cells(input) > in.Bins {

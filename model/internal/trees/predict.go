@@ -40,7 +40,8 @@ func (e *Ensemble) Predict(params, x, out []float32) {
 	}
 }
 
-// walk adds weight times the prediction of the subtree at node for one row to out.
+// walk predicts one row with the subtree that starts at the given tree node. It multiplies the
+// prediction by `weight` and adds the result to `out`.
 func (m *paramView) walk(tree, node int, weight float32, row, out []float32) {
 	codes := m.splitsOf(tree)
 	for node <= len(codes) {
@@ -68,8 +69,9 @@ func (m *paramView) walk(tree, node int, weight float32, row, out []float32) {
 // row separately.
 type bitBatch struct {
 	binBlock
-	// masks holds sets of rows for each ordered input: first the rows in which the input is
-	// missing, then, for each threshold, the rows above that threshold.
+	// masks holds bit sets of the batch's rows, with MaxBins+1 sets for each ordered input. Set 0
+	// contains the rows in which the input is missing. Set t contains the rows whose bin is above
+	// the threshold t.
 	masks  []uint64
 	reach  [2 << MaxDepth]uint64 // the set of rows that reach each node of the current tree
 	leafOf [batchRows]uint8
@@ -131,8 +133,9 @@ func (b *bitBatch) route(m *paramView, codes []float32) {
 	}
 }
 
-// level routes the rows from the nodes of one tree level to their children, and returns the set of
-// rows that go right. It decodes threshold splits inline, in the same way as decode.
+// level moves the batch's rows from the nodes of one tree level to their children. It returns the
+// bit set of the rows that go to a right child. It decodes threshold splits itself instead of
+// calling paramView.decode, and must give the same results.
 func (b *bitBatch) level(m *paramView, codes []float32) (all uint64) {
 	masks, reach := b.masks, &b.reach
 	for place, code := range codes {
@@ -165,7 +168,8 @@ func (b *bitBatch) inSet(m *paramView, code float32, rows uint64) (right uint64)
 	return right
 }
 
-// bitsToBytes maps each byte to a word in which byte i is bit i of that byte.
+// bitsToBytes is a lookup table that spreads the eight bits of its index over the eight bytes of a
+// uint64. Byte i of an entry is 1 if bit i of the index is set, and 0 otherwise.
 var bitsToBytes = func() (table [256]uint64) {
 	for b := range table {
 		for bit := range 8 {

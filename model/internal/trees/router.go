@@ -5,10 +5,12 @@ package trees
 // checks.
 type router struct {
 	input [256]uint16
-	right [32][256]uint64 // indexed by bin/64, then by node index within the level
+	// Bit bin%64 of right[bin/64][n] is set if rows in that bin go to the right child of the
+	// level's tree node n.
+	right [32][256]uint64
 }
 
-// load prepares the router for a tree level with the given split codes.
+// load fills the router's tables from the encoded splits of one tree level.
 func (r *router) load(m *paramView, codes []float32) {
 	for place, code := range codes {
 		s := m.decode(code)

@@ -14,16 +14,16 @@ type Rows struct {
 	ensemble       *Ensemble
 	blocks         []binBlock
 	y              []float32
-	heldOut        []bool    // see calibrationRows
-	binRangeCounts []int64   // the number of rows in each bin range of each input
-	descents       []descent // one for each tree that is currently growing
+	heldOut        []bool    // whether each row is held out for calibration; nil if none are
+	binRangeCounts []int64   // for each input, the row counts in numBinRanges equal ranges of its bins
+	descents       []descent // the cached position of the rows in each tree that is still growing
 	seed           maphash.Seed
 	scoreCache
 }
 
-// scoreCache caches the summed outputs of a model's first trees for a set of rows. A later model
-// may no longer contain the same trees, because a job may roll back and leaves may be refitted. The
-// digest field detects this.
+// scoreCache caches the summed outputs of a model's first trees for a set of rows. The cache can
+// become stale, because a job may roll back and leaves may be refitted. To detect this, the digest
+// field holds a hash of the trees from which the outputs were computed.
 type scoreCache struct {
 	outputs         []float32
 	trees, setWords int
@@ -49,8 +49,8 @@ func (e *Ensemble) newRows() *Rows {
 		descents: make([]descent, e.Depth+1), seed: maphash.MakeSeed()}
 }
 
-// fill replaces the examples, but keeps the cached outputs. The first argument is the index of the
-// first example, for use in error messages.
+// fill replaces the examples in r with x and y, but keeps the cached model outputs. Error messages
+// number the examples starting at `first`.
 func (r *Rows) fill(first int, x, y []float32) error {
 	e, width := r.ensemble, len(r.ensemble.Inputs)
 	if len(x) != len(y)*width {
@@ -80,8 +80,8 @@ func (r *Rows) fill(first int, x, y []float32) error {
 // PreparedBy reports whether the rows were prepared by e.
 func (r *Rows) PreparedBy(e *Ensemble) bool { return r.ensemble == e }
 
-// countBinRanges adds the rows of a block to the bin range counts of each input whose bins are
-// grouped.
+// countBinRanges adds the rows of a block to r.binRangeCounts, which shows which ranges of each
+// input's bins are in use. It skips inputs that have a separate histogram cell for every bin.
 func (r *Rows) countBinRanges(b binBlock) {
 	for input, in := range r.ensemble.Inputs {
 		if r.ensemble.cells(input) > in.Bins {
@@ -125,7 +125,7 @@ func (r *Rows) updateScores(m *paramView, router *router) {
 
 // descent caches how far the rows have been routed down one tree.
 type descent struct {
-	codes  []float32 // split codes of the levels that the rows have passed
+	codes  []float32 // the encoded splits of the tree levels that the rows have passed
 	places []uint8
 }
 

@@ -7,13 +7,13 @@ import (
 	"choir.example/internal/job/family"
 )
 
-// Scores computes training steps for examples that are streamed again in every step. It caches the
-// model's outputs chunk by chunk, up to a memory limit, and identifies each chunk by a hash of its
-// content. Examples may therefore be added or changed between steps. It is not safe for concurrent
-// use.
+// Scores computes a node's update vectors when the examples are read from a stream in every
+// training step. It caches the model's outputs for chunks of examples, up to a memory limit. Each
+// chunk is identified by a hash of its content, so examples may be added or changed between steps.
+// It is not safe for concurrent use.
 type Scores struct {
 	chunk  *Rows
-	cached []cachedChunk // the first chunks, as many as fit in the memory limit
+	cached []cachedChunk // model outputs for the first chunks, as many as fit in the memory limit
 	spare  []float32     // buffer for the outputs of a chunk that is not cached
 }
 

@@ -9,13 +9,16 @@ import (
 // In the split search, a weight is a sum of Hessians. A row weighs 1 in regression, and at most 1/4
 // per class in classification.
 const (
-	// minChildHessian is the minimum weight on each side of a split.
+	// minChildHessian is the minimum sum of Hessians on each side of a split.
 	minChildHessian = 1
-	// smoothing is added to the weight of a category before categories are sorted.
+	// The search for a categorical split sorts the categories by their gradient sum divided by
+	// their Hessian sum. smoothing is added to the divisor, which moves the ratios of rare
+	// categories towards 0.
 	smoothing = 10
-	// categoryPenalty is the gain per category that the best categorical split achieves by chance,
-	// on average, when the label is independent of the category. It is (E|z|)² for a standard
-	// normal z, in units of the gradient variance.
+	// categoryPenalty is subtracted, per category, from the gain of a categorical split. Even if
+	// the label is independent of the category, the best split has some gain by chance, and this
+	// constant is the mean of that gain per category. It is (E|z|)² for a standard normal z, in
+	// units of the gradient variance.
 	categoryPenalty = 2 / math.Pi
 )
 
@@ -24,13 +27,15 @@ type splitSearch struct {
 	*paramView
 	stepPlan
 	summedVector
-	shrink    float64 // see shrinkage
-	minWeight float64 // see minChildWeight
+	shrink    float64 // regularisation added to each Hessian sum in the gain; see shrinkage
+	minWeight float64 // minimum sum of Hessians on each side of a split
 	noise     float64 // gradient variance per unit of Hessian
 
 	// The fields below describe the current tree node and input. Gradients are centred, so that
 	// they add up to 0 over all cells.
-	sums  [maxSplitGradients][]gradSums // indexed by split gradient, then by cell
+	// sums holds one histogram for each gradient that is used to choose splits (see
+	// maxSplitGradients).
+	sums  [maxSplitGradients][]gradSums
 	all   sideSums
 	order []int
 	ratio []float64
@@ -63,8 +68,8 @@ func (s *splitSearch) bestSplit(level, place int) (best split) {
 	return best
 }
 
-// load reads one input's histogram for a tree node. It reports whether the node has enough weight
-// to be split.
+// load reads one input's histogram for a tree node from the summed updates. It reports whether the
+// tree node's sum of Hessians is large enough for a split.
 func (s *splitSearch) load(h histogramLayout, level, place int) bool {
 	for k := range s.splitGradients {
 		at := s.histogramsOffset() + 2*(h.sentOffset+(k<<level+place)*h.sentCells)
@@ -92,7 +97,8 @@ func (s *splitSearch) weight(side *sideSums) (h float64) {
 	return h
 }
 
-// addCell adds a cell's sums to side, and reports whether the cell has rows.
+// addCell adds a histogram cell's gradient and Hessian sums to the totals for one side of a split.
+// It reports whether any row fell into the cell.
 func (s *splitSearch) addCell(side *sideSums, cell int) bool {
 	for k := range s.splitGradients {
 		side[k] = side[k].plus(s.sums[k][cell])
@@ -100,8 +106,9 @@ func (s *splitSearch) addCell(side *sideSums, cell int) bool {
 	return s.hasRows(cell)
 }
 
-// hasRows reports whether a cell has any non-zero sum. It also checks the gradients, because
-// dithered Hessians may all be rounded to 0.
+// hasRows reports whether any row fell into a histogram cell, judging by whether the cell has a
+// non-zero sum. Checking the Hessian sums is not enough, because stochastic rounding may round all
+// of a cell's Hessians to 0.
 func (s *splitSearch) hasRows(cell int) bool {
 	for _, cells := range s.sums[:s.splitGradients] {
 		if cells[cell] != (gradSums{}) {
@@ -112,7 +119,7 @@ func (s *splitSearch) hasRows(cell int) bool {
 }
 
 // gain returns twice the loss reduction of a split whose left side has the given sums. It returns 0
-// if either side has too little weight.
+// if the sum of Hessians on either side is below s.minWeight.
 func (s *splitSearch) gain(left *sideSums) (gain float64) {
 	if w := s.weight(left); w < s.minWeight || s.weight(&s.all)-w < s.minWeight {
 		return 0
@@ -123,14 +130,15 @@ func (s *splitSearch) gain(left *sideSums) (gain float64) {
 	return gain
 }
 
-// rightEighths returns the fraction of a tree node's weight that goes right, in eighths.
+// rightEighths returns the fraction of a tree node's Hessian sum that a split sends to the right
+// child, in eighths.
 func (s *splitSearch) rightEighths(left *sideSums) int {
 	return min(max(int(shares*(1-s.weight(left)/s.weight(&s.all))), 0), shares-1)
 }
 
-// bestThreshold finds the best split of an ordered input whose gain exceeds limit. It tries sending
-// missing values to each side. If the tree node has no missing values, they are assigned to the
-// heavier side.
+// bestThreshold finds the best split of an ordered input. Only splits with a gain above `limit` are
+// considered. It tries sending missing values to each side. If no row in the tree node has a
+// missing value, the split sends missing values to the side with the larger sum of Hessians.
 func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best split, gain float64) {
 	var left, with sideSums
 	missing := s.addCell(&with, 0)
@@ -153,10 +161,10 @@ func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best spli
 	return best, limit
 }
 
-// bestSubset finds the best split of an unordered input whose gain exceeds limit. It sorts the
-// categories by their Newton step and tries each cut point in that order (Fisher 1958). The gain
-// expected by chance, which grows with the number of categories, is subtracted. Categories without
-// rows are assigned to the heavier side.
+// bestSubset finds the best split of an unordered input. Only splits with a gain above `limit` are
+// considered. It sorts the categories by their Newton step and tries each cut point in that order
+// (Fisher 1958). From each gain it subtracts the gain expected by chance, which grows with the
+// number of categories. Categories without rows go to the side with the larger sum of Hessians.
 func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, gain float64) {
 	s.ratio = resize(s.ratio, h.cells)
 	for _, cells := range s.sums[:s.splitGradients] {
@@ -183,8 +191,9 @@ func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, 
 	return best, limit
 }
 
-// setOf returns the bit set of the cells that go right. Of the cells listed in the order argument,
-// those from index cut onwards go right. Unlisted cells go right if the others argument is true.
+// setOf returns the bit set of the categories (histogram cells) that a split sends to the right
+// child. The categories in order[:cut] go left, and those in order[cut:] go right. Categories that
+// are not listed go right if `others` is true.
 func setOf(cells int, order []int, cut int, others bool) []float32 {
 	right := slices.Repeat([]bool{others}, cells)
 	for i, cell := range order {

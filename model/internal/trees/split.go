@@ -12,8 +12,9 @@ package trees
 // It is followed by one bit per bin.
 type split struct {
 	input int
-	// rightEighths is the fraction of the training rows that went right, in eighths, rounded down.
-	// It weights the two children if the input is unknown.
+	// rightEighths is the fraction of the training rows that went to the right child, in eighths,
+	// rounded down. If a row's input is not a valid bin, prediction averages both children and uses
+	// this fraction as the right child's weight.
 	rightEighths int
 	threshold    int // the last bin that goes left
 	missingRight bool

@@ -61,7 +61,7 @@ type Shape struct {
 // methods rather than stored in it. It is safe for concurrent use.
 type Ensemble struct {
 	Shape
-	coarse         bool // see Coarse
+	coarse         bool // whether histograms use low precision; see Coarse
 	units          histogramUnits
 	outputs        int
 	splitGradients int       // number of gradients per row that are used to choose splits
@@ -69,8 +69,8 @@ type Ensemble struct {
 	maxCells       []int     // for each level, the maximum histogram cells per tree node
 	allCells       int       // the maximum number of histogram cells in the vector of a step
 	ends           [4]int    // end offset of each section of the parameters; see Sizes
-	workspaces     sync.Pool // of *workspace
-	batches        sync.Pool // of *bitBatch
+	workspaces     sync.Pool // reusable *workspace buffers for training
+	batches        sync.Pool // reusable *bitBatch buffers for prediction
 }
 
 // New returns an Ensemble for s. The shape must be within the limits and have at least one input
@@ -105,8 +105,9 @@ const (
 	maxSetWords = 1 << 19
 )
 
-// Indices into the training state. Starting at reachIndex, the state holds the number of bin ranges
-// in use for each input; see stride.
+// Indices into the training state, which is the first section of the parameters. From reachIndex
+// onwards, the state has one element per input. That element records how far up the input's bins
+// are in use; see paramView.stride.
 const (
 	stepsIndex = iota
 	seedIndex
@@ -128,8 +129,8 @@ func (e *Ensemble) Sizes() (state, splits, leaves, sets int) {
 		max(min(sets*splits, maxSetWords), 1)
 }
 
-// setWords returns the number of words in a bit set that has one bit per bin and one for the
-// missing value.
+// setWords returns the number of parameters needed to store the bit set of a categorical split. The
+// set has one bit per bin and one for the missing value, and each parameter holds 24 bits.
 func setWords(bins int) int { return bins/wordBits + 1 }
 
 // paramView divides a model's parameters into their sections. The parameters may come from an
@@ -174,14 +175,15 @@ func (m *paramView) numFinished() int { return min(m.steps(), m.Trees) }
 // finishingTree returns the tree whose leaves the next step fits.
 func (m *paramView) finishingTree() int {
 	if step := m.steps(); step >= m.Trees {
-		// refit from the last tree backwards; the first trees have few splits
+		// All trees are complete, so further steps refit their leaves. Start with the last tree and
+		// work backwards, because the first trees have few splits.
 		return m.Trees - 1 - step%m.Trees
 	}
 	return m.steps()
 }
 
-// growingTree returns the tree that grows the given level in the next step. ok is false if that
-// tree would exceed the maximum number of trees.
+// growingTree returns the index of the tree whose splits at the given level are chosen in the next
+// training step. ok is false if that tree would exceed the maximum number of trees.
 func (m *paramView) growingTree(level int) (tree int, ok bool) {
 	tree = m.steps() + m.Depth - level
 	return tree, tree < m.Trees

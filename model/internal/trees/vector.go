@@ -2,10 +2,11 @@ package trees
 
 import "errors"
 
-// A sum can exceed the range of one vector coordinate, so it is sent as a low digit and a high
-// digit. The vector holds all low digits, followed by all high digits, and both can be summed
-// exactly. A low digit is a signed 16-bit integer, so the high digits of a node with few rows are
-// zero and take no space in the sparse encoding.
+// A gradient or Hessian sum can be too large for one element of the update vector, so it is sent as
+// two elements: low + high·2^16. These are called its low and high digits. The vector holds all low
+// digits, followed by all high digits, and both can be summed exactly over nodes. A low digit is a
+// signed 16-bit integer. On a node with few rows, the high digits are therefore zero and take no
+// space in the sparse encoding.
 const (
 	digitBits = 16
 	maxDigit  = 1 << 23
@@ -19,7 +20,8 @@ var errTooLarge = errors.New("the sum of the examples' gradients overflows the u
 // Len returns the length of the vectors that Contribute returns.
 func (e *Ensemble) Len() int { return 2 * (e.histogramsOffset() + 2*e.allCells) }
 
-// digits accumulates a vector, keeping each sum as a low digit and a high digit.
+// digits builds an update vector. It stores each sum in two elements, as low + high·2^16, because a
+// sum can be too large for one element.
 type digits struct {
 	low, high []int32
 	overflow  bool

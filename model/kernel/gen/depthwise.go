@@ -5,10 +5,11 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// byVectors emits code that processes n lanes. Each element of sizes is a number of vectors, and
-// gets a loop in which body processes that many vectors per iteration. A final masked copy of body
-// processes the remaining lanes. Only this tail is masked, because masked stores are slow on AMD
-// processors. body must advance its own pointers.
+// byVectors emits loops that process n float32 elements. For each number in `sizes`, it emits a
+// loop in which `body` handles that many vectors per iteration. The remaining elements fill less
+// than one vector, and are handled by a final copy of `body` that runs with a lane mask. Only this
+// tail is masked, because masked stores are slow on AMD processors. `body` must advance its own
+// pointers.
 func (g *generator) byVectors(n reg.GPVirtual, sizes []int, body func(vectors int)) {
 	for _, vectors := range sizes {
 		loop, done := g.label("whole"), g.label("fewer")
@@ -83,7 +84,8 @@ func (g *generator) pointer(param string, offset reg.Register) reg.GPVirtual {
 	return p
 }
 
-// taps emits the loops over one window for the given number of channel vectors, and returns the
+// taps emits the loops that sum pixel·weight over one convolution window, starting from the bias.
+// The loops handle as many channels as fit in the given number of vectors. taps returns the
 // registers that hold the sums.
 func (g *generator) taps(at, pixel reg.GPVirtual, vectors int) (sums []reg.VecVirtual) {
 	vector := func(base reg.Register, j int) reg.VecVirtual {

@@ -7,9 +7,9 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// tilesNT emits the tile kernels that compute a·bᵀ when a has few rows, and a table of those
-// kernels. It does so only for AVX2. The AVX-512 code transposes a instead, because its masked
-// operations are cheap.
+// tilesNT emits the kernels that compute the matrix product A·Bᵀ when A has few rows, and a table
+// of those kernels. It does so only for AVX2. The AVX-512 code transposes A instead, because its
+// masked operations are cheap.
 func (g *generator) tilesNT() {
 	if g.wide() {
 		return
@@ -23,7 +23,9 @@ func (g *generator) tilesNT() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// tileNT emits one tile kernel. It vectorises along k and sums the lanes at the end.
+// tileNT emits a kernel that computes the dot products of a few rows of one matrix with groups of
+// four rows of another. Each dot product is accumulated in a vector, whose lanes are summed at the
+// end.
 func (g *generator) tileNT(name string, rows int) {
 	g.begin(name,
 		"func(dst *float32, dstStride int, a *float32, aStride int, b *float32, bStride, k, count int)",

@@ -7,10 +7,12 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// columns is the number of columns in a sorting network's tile.
+// columns is the number of columns that the sorting network kernels sort at once. It equals Lanes
+// in package kernel.
 const columns = 64
 
-// network emits the kernels of the sorting network, which work on tiles of columns.
+// network emits the kernels of the sorting network. They work on a tile, which is an int32 matrix
+// with 64 columns.
 func (g *generator) network() {
 	g.begin("exchange", "func(tile, pairs []int32)",
 		"takes pairs of row indices and, in each column, puts the two rows' values in order.")
@@ -25,7 +27,7 @@ func (g *generator) network() {
 	a, b := g.GP64(), g.GP64()
 	g.MOVLQSX(operand.Mem{Base: pairs}, a)
 	g.MOVLQSX(operand.Mem{Base: pairs, Disp: 4}, b)
-	g.SHLQ(operand.Imm(8), a) // a row is 256 bytes
+	g.SHLQ(operand.Imm(8), a) // convert the row index to a byte offset; a row has 256 bytes
 	g.SHLQ(operand.Imm(8), b)
 	for i := range columns / g.width {
 		low, high := operand.Mem{Base: tile, Index: a, Scale: 1, Disp: i * g.bytes()},
@@ -86,7 +88,9 @@ func (g *generator) exact() {
 	g.dotTile()
 	g.wideSum("addScaled", "acc []int64, q []int32, w int32", "computes acc += w·q.",
 		func() func(v, acc reg.VecVirtual) {
-			w := g.scalar("w") // w is an int32; only its bits are broadcast
+			// w is an int32. The float32 broadcast works for it too, because it only copies the
+			// bits.
+			w := g.scalar("w")
 			return func(v, acc reg.VecVirtual) {
 				g.VPMULDQ(v, w, v)
 				g.VPADDQ(v, acc, acc)

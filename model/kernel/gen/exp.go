@@ -29,7 +29,8 @@ const normalEnd = 5.6
 func (g *generator) exponential() func(x reg.VecVirtual) {
 	high, low := g.float32s(100), g.float32s(-110) // outside this range, e^x is Inf or 0
 	return func(x reg.VecVirtual) {
-		g.VMINPS(x, high, x) // this operand order propagates NaN
+		// VMINPS returns its first operand if either is NaN, so a NaN in x is preserved.
+		g.VMINPS(x, high, x)
 		g.VMAXPS(x, low, x)
 		n, p, square := g.vec(), g.vec(), g.vec()
 		g.VMULPS(g.data(1.44269504088896341), x, n)
@@ -50,7 +51,9 @@ func (g *generator) timesPower(n, x reg.VecVirtual) {
 		g.VSCALEFPS(n, x, x)
 		return
 	}
-	half, bias := g.vec(), g.words(127) // two steps, as 2^n may not fit in a float32
+	// 2^n may not fit in a float32, so split n into two halves and multiply by each power of two in
+	// turn.
+	half, bias := g.vec(), g.words(127)
 	g.VCVTPS2DQ(n, n)
 	g.VPSRAD(operand.Imm(1), n, half)
 	g.VPSUBD(half, n, n)
@@ -102,7 +105,8 @@ func (g *generator) gelu() {
 		high, low := g.float32s(normalEnd), g.float32s(-normalEnd)
 		return func(w *walk) {
 			x, within, square, p, q := w.get("x"), g.vec(), g.vec(), g.vec(), g.vec()
-			g.VMAXPS(x, low, x) // this operand order propagates NaN
+			// VMAXPS returns its first operand if either is NaN, so a NaN in x is preserved.
+			g.VMAXPS(x, low, x)
 			g.VMINPS(x, high, within)
 			g.VMULPS(within, within, square)
 			g.polynomial(square, p, normalNumerator...)
@@ -123,12 +127,15 @@ func (g *generator) tanh() {
 		high, low := g.float32s(end), g.float32s(-end)
 		return func(w *walk) {
 			x, square, p, q := w.get("x"), g.vec(), g.vec(), g.vec()
-			g.VMINPS(x, high, x) // this operand order propagates NaN
+			// VMINPS returns its first operand if either is NaN, so a NaN in x is preserved.
+			g.VMINPS(x, high, x)
 			g.VMAXPS(x, low, x)
 			g.VMULPS(x, x, square)
 			g.polynomial(square, p, tanhNumerator...)
 			g.polynomial(square, q, tanhDenominator...)
-			g.VDIVPS(q, p, p) // P/Q ≈ 1 near 0, so subnormal x lose no precision
+			// Divide before multiplying by x. The quotient is about 1 when x is near 0, so a
+			// subnormal x loses no precision.
+			g.VDIVPS(q, p, p)
 			g.VMULPS(x, p, p)
 			w.put(p, "dst")
 		}

@@ -21,7 +21,9 @@ type generator struct {
 	width  int
 	tables strings.Builder // Go source to append after the function declarations
 	consts map[string]operand.Mem
-	mask   reg.Register // active lanes, as an opmask or sign-bit vector; nil means all
+	// mask selects the vector lanes that loads and stores use; nil means all lanes. It is an opmask
+	// register for AVX-512, and a vector whose sign bits select the lanes for AVX2.
+	mask   reg.Register
 	labels int
 }
 
@@ -142,7 +144,7 @@ func (g *generator) float64s(x float64) reg.VecVirtual {
 // data returns a memory operand that holds x in every lane, so that the constant needs no register.
 func (g *generator) data(x float64) operand.Mem { return g.dataWords(math.Float32bits(float32(x))) }
 
-// dataWords is like data for a 32-bit pattern.
+// dataWords returns a memory operand that holds the given 32-bit pattern in every lane.
 func (g *generator) dataWords(bits uint32) operand.Mem {
 	name := fmt.Sprintf("data%08x", bits)
 	if _, ok := g.consts[name]; !ok {
@@ -180,8 +182,9 @@ func (g *generator) setMask(n reg.Register) {
 	g.mask = v
 }
 
-// signs returns a table of eight all-ones words followed by eight zero words. The mask for n lanes
-// starts at word 8-n.
+// signs returns the address of the table from which AVX2 lane masks are loaded. The table has eight
+// all-ones words followed by eight zero words. A load that starts at word 8-n yields a mask that
+// selects the first n lanes.
 func (g *generator) signs() operand.Mem {
 	if m, ok := g.consts["signs"]; ok {
 		return m
@@ -195,7 +198,8 @@ func (g *generator) signs() operand.Mem {
 	return m
 }
 
-// load reads a vector. Lanes outside the mask are zero.
+// load emits a vector load into a new register. If a lane mask is set (g.mask), the unselected
+// lanes become zero.
 func (g *generator) load(m operand.Mem) reg.VecVirtual {
 	v := g.vec()
 	g.loadTo(m, v)
@@ -213,7 +217,7 @@ func (g *generator) loadTo(m operand.Mem, v reg.Register) {
 	}
 }
 
-// store writes the lanes inside the mask.
+// store emits a vector store. If a lane mask is set (g.mask), only the selected lanes are written.
 func (g *generator) store(v reg.Register, m operand.Mem) {
 	switch {
 	case g.mask == nil:
@@ -225,8 +229,8 @@ func (g *generator) store(v reg.Register, m operand.Mem) {
 	}
 }
 
-// orElse overwrites each lane of v that is outside the mask with the same lane of the second vector
-// (other).
+// orElse fills the lanes of v that the current lane mask does not select. It copies them from the
+// vector `other`, and emits nothing if no mask is set.
 func (g *generator) orElse(v, other reg.Register) {
 	switch {
 	case g.mask == nil:
@@ -238,7 +242,7 @@ func (g *generator) orElse(v, other reg.Register) {
 }
 
 // choose compares x with y lane by lane, using the given VCMPPS predicate. Each lane of dst is
-// copied from the vector yes if the comparison is true, and from the vector no otherwise.
+// copied from `yes` if the comparison is true, and from `no` otherwise.
 func (g *generator) choose(predicate int, y, x operand.Op, yes, no, dst reg.Register) {
 	if g.wide() {
 		k := g.K()
@@ -313,7 +317,7 @@ func (g *generator) fold(v reg.VecVirtual, op func(x, y, dst reg.Register)) reg.
 	return v
 }
 
-// returnWord stores the first lane as the function's result.
+// returnWord emits code that returns the first lane of v as the assembly function's result.
 func (g *generator) returnWord(v reg.VecVirtual) {
 	b, err := g.ReturnIndex(0).Resolve()
 	if err != nil {

@@ -68,8 +68,9 @@ func (g *generator) signsOfBytes() {
 	g.end()
 }
 
-// stripes generates one AVX2 int8 tile kernel, which processes the input in stripes (groups of
-// rows). Its form (Signed, Unsigned or Narrow) determines how it avoids 16-bit saturation; see
+// stripes generates one AVX2 kernel for int8 matrix products. The kernel processes the input in
+// groups of up to four rows, called stripes. AVX2 adds byte products in 16 bits, which can
+// saturate. The form field (Signed, Unsigned or Narrow) selects how the kernel avoids this; see
 // int8_amd64.go in package kernel.
 type stripes struct {
 	*generator
@@ -81,7 +82,8 @@ type stripes struct {
 	acc     [][]reg.VecVirtual
 }
 
-// stripesCall is the definition of the struct type stripesCall in package kernel.
+// stripesCall is the Go source of the struct type that holds the arguments of an AVX2 int8 kernel.
+// It must match the type stripesCall in package kernel.
 const stripesCall = "struct{dst *int32; dstStride int; a *int8; aStride int; weights *int32; " +
 	"stripes, columns, next, ahead int; rowScales, scales, bias *float32; low, high float32}"
 
@@ -117,7 +119,8 @@ func (s *stripes) emit() {
 	s.start()
 	s.sum(fetch, ahead)
 	s.finish(dst)
-	// only 4-row tiles run more than once
+	// Advance the input and output pointers by four rows. This is also safe in kernels for fewer
+	// rows, because their loop runs only once.
 	s.LEAQ(operand.Mem{Base: first, Index: s.a.stride, Scale: 4}, first)
 	s.LEAQ(operand.Mem{Base: dst.base, Index: dst.stride, Scale: 4}, dst.base)
 	s.DECQ(s.field("stripes"))
@@ -139,13 +142,15 @@ func (s *stripes) start() {
 	}
 }
 
-// weight returns the address of weight vector j for a step of four inputs. Step -1 holds the
-// correction terms.
+// weight returns the address of vector j in one row of the packed weights. Each row holds the
+// weights for four inputs, and `step` counts rows from the current position. A panel starts with a
+// row of correction terms (see PackInt8 in package kernel), which is addressed as step -1.
 func (s *stripes) weight(step, j int) operand.Mem {
 	return operand.Mem{Base: s.weights, Disp: (1+step)*panelRow + j*s.bytes()}
 }
 
-// sum accumulates all products, eight inputs at a time and then any remaining four.
+// sum emits the loop that adds the products of all inputs and weights to the accumulators. It
+// handles eight inputs per iteration, and then the last four if any remain.
 func (s *stripes) sum(fetch, ahead reg.GPVirtual) {
 	left := s.copyOf(s.a.stride)
 	loop, rest, done := s.label("loop"), s.label("rest"), s.label("done")
@@ -184,7 +189,8 @@ func (s *stripes) inputs(step, row int) reg.VecVirtual {
 	return x
 }
 
-// step accumulates the products of four inputs.
+// step emits code that multiplies four inputs of each row by their weights, and adds the products
+// to the accumulators.
 func (s *stripes) step(step int) {
 	weights := s.loadWeights(step)
 	for i := range s.rows {
@@ -205,8 +211,9 @@ func (s *stripes) step(step int) {
 	}
 }
 
-// twoSteps accumulates the products of eight inputs. It widens to 32 bits half as often as step
-// does.
+// twoSteps emits code that multiplies eight inputs of each row by their weights, and adds the
+// products to the accumulators. It sums four products in 16 bits instead of two, which halves the
+// number of conversions to 32 bits.
 func (s *stripes) twoSteps() {
 	first, second := s.loadWeights(0), s.loadWeights(1)
 	for i := range s.rows {
@@ -227,7 +234,8 @@ func (s *stripes) widen(sums, acc reg.VecVirtual) {
 	s.VPADDD(sums, acc, acc)
 }
 
-// finish stores the accumulators. If the call has scales, it first converts them to scaled floats.
+// finish emits code that stores the accumulators in dst. If the kernel's caller passed quantisation
+// scales, the code first converts the sums to float32, scales them, adds the bias and clamps them.
 func (s *stripes) finish(dst rowsAt) {
 	if s.masked {
 		s.setMask(s.get("columns"))

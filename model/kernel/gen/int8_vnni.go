@@ -7,8 +7,9 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// tilesVNNI emits the AVX-512 tile kernels of ProductInt8. They multiply rows of a by weight
-// panels, each of which is one vector wide. Each step handles four inputs.
+// tilesVNNI emits the AVX-512 kernels of ProductInt8. They multiply int8 input rows by panels of
+// packed weights. A panel covers 16 outputs, which fill one vector. Each loop iteration handles
+// four inputs.
 func (g *generator) tilesVNNI() {
 	fmt.Fprint(&g.tables, "\n// tilesInt8AVX512 is indexed by number of rows - 1, and by width (one "+
 		"masked vector, one vector,\n// four vectors).\nvar tilesInt8AVX512 = [][]tileInt8{\n")
@@ -26,8 +27,9 @@ func (g *generator) tilesVNNI() {
 const tileInt8Signature = "func(dst *int32, dstStride int, a *int8, aRow int, packed *int32, " +
 	"panelStride int, k, count int)"
 
-// tileVNNI emits one tile. Strides are in bytes, k counts steps, and count is the number of columns
-// of a masked tile.
+// tileVNNI emits the AVX-512 kernel that computes one block (tile) of an int8 matrix product. The
+// kernel's strides are in bytes, and its argument k is the number of groups of four inputs. If the
+// tile is narrower than a vector, the argument `count` gives its number of columns.
 func (g *generator) tileVNNI(t tile) {
 	g.begin(t.name()+"Int8", tileInt8Signature,
 		fmt.Sprintf("computes %d rows of %d vectors.", t.rows, t.vectors))
@@ -39,7 +41,8 @@ func (g *generator) tileVNNI(t tile) {
 	acc := make([][]reg.VecVirtual, t.rows)
 	for i := range acc {
 		for j := range t.vectors {
-			// start from the correction for adding 128 to the inputs
+			// VPDPBUSD needs unsigned inputs, so the loop below adds 128 to each input. Initialise
+			// the sums with the correction terms that cancel this offset.
 			acc[i] = append(acc[i], g.load(panels.row(j)))
 		}
 	}

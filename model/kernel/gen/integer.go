@@ -89,12 +89,13 @@ func (g *generator) toFixed(randomly bool) {
 	g.end()
 }
 
-// withinLimit multiplies x by inverse in float64, so the result takes two vectors. In the rare case
-// that values are outside [low, high], it clamps them and adds their number to count.
+// withinLimit emits code that converts x to float64 and multiplies it by `inverse`. The result
+// occupies two vectors. In the rare case that some results are outside [low, high], the code clamps
+// them and adds their number to the register `count`.
 func (g *generator) withinLimit(
 	x, inverse, low, high reg.VecVirtual, count reg.GPVirtual,
 ) (s [2]reg.VecVirtual) {
-	const notLessEqual = 6 // also true for NaN
+	const notLessEqual = 6 // this comparison predicate is also true if an operand is NaN
 	outside, within := g.GP64(), g.label("within")
 	magnitude := g.vec()
 	var ks [2]reg.OpmaskVirtual
@@ -177,8 +178,8 @@ func (g *generator) halfToInt(s, x reg.VecVirtual, half int) {
 func (g *generator) clampDouble(s, low, high reg.VecVirtual, count reg.GPVirtual) {
 	clamped, bits := g.vec(), g.GP64()
 	g.VMINPD(high, s, clamped)
-	g.VMAXPD(low, clamped, clamped) // NaN lanes now equal a limit
-	const notEqual = 4              // also true for NaN
+	g.VMAXPD(low, clamped, clamped) // clamping has replaced any NaN with a limit; it is zeroed below
+	const notEqual = 4              // this comparison predicate is also true if an operand is NaN
 	if g.wide() {
 		changed, isNumber := g.K(), g.K()
 		g.VCMPPD(operand.U8(notEqual), s, clamped, changed)
@@ -205,7 +206,9 @@ func (g *generator) roundRandomly(s, random reg.VecVirtual, half int) {
 		g.VCVTUDQ2PD(u.AsY(), u)
 		g.VMULPD(g.float64s(0x1p-32), u, u)
 		g.VRNDSCALEPD(operand.U8(9), s, fraction)
-	} else { // AVX2 has only signed conversions
+	} else {
+		// AVX2 converts only signed integers to float64. Subtract 2^31 before the conversion, and
+		// add it back afterwards.
 		flipped := g.words(1 << 31)
 		g.VPXOR(flipped.AsX(), u.AsX(), u.AsX())
 		g.VCVTDQ2PD(u.AsX(), u)

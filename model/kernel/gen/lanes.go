@@ -23,12 +23,15 @@ type laneLoop struct {
 	name, body string
 	params     string // parameter list; each parameter has an explicit type
 
-	double bool       // a vector has 2 elements instead of 4
-	copies int        // unroll factor of the main loop; 0 means 4
-	total  *reduction // reduces the registers named "total" to the result; nil if there is no result
+	double bool // whether a vector holds two 64-bit elements instead of four 32-bit ones
+	copies int  // unroll factor of the main loop; 0 means 4
+	// total describes how the partial results in the operand named "total" are combined into the
+	// kernel's return value. It is nil if the kernel returns nothing.
+	total *reduction
 }
 
-// reduction describes how a laneLoop computes its result.
+// reduction describes how a NEON kernel combines the partial results in its vector registers into
+// one return value.
 type reduction struct {
 	result string   // Go type of the result
 	start  string   // initial value of each lane; empty means 0
@@ -46,19 +49,22 @@ func largest(start string) *reduction {
 	return &reduction{"float32", start, "fmax.4s", []string{"fmaxv.4s"}}
 }
 
-// laneWalk holds the state for emitting one laneLoop. R0 holds the number of remaining elements.
+// laneWalk holds the generator's state while it emits the NEON kernel for one laneLoop. In the
+// emitted code, register R0 holds the number of remaining elements.
 type laneWalk struct {
 	*neon
 	laneLoop
 	steps  [][]string
 	slices map[string]laneSlice
-	shared map[string]int // registers of scalars and constants
-	own    map[string]int // first register of each other operand, which has one per unrolled copy
-	used   int            // number of vector registers in use
+	shared map[string]int // register number of each scalar parameter and constant, by name
+	// own maps the name of each operand that is not a scalar or a constant to its first register.
+	// Such an operand has one register for each unrolled copy of the loop body.
+	own  map[string]int
+	used int // number of vector registers in use
 }
 
-// laneSlice is a slice parameter of a laneWalk. It has separate pointer registers for loads and
-// stores.
+// laneSlice describes a slice parameter of a NEON kernel. The kernel keeps two pointer registers
+// for the slice, one for loads and one for stores.
 type laneSlice struct {
 	from, to string
 	size     int // element size in bytes
@@ -94,7 +100,8 @@ func (a *neon) laneLoop(l laneLoop) {
 	a.op("RET")
 }
 
-// parameters loads the length, the pointers and the scalars.
+// parameters emits code that loads the kernel's arguments into registers: the length of the first
+// slice, the address of each slice, and the scalars.
 func (w *laneWalk) parameters() {
 	for i, param := range strings.Split(w.params, ", ") {
 		name, kind, _ := strings.Cut(param, " ")
@@ -116,7 +123,8 @@ func (w *laneWalk) parameters() {
 	}
 }
 
-// share broadcasts the low size bytes of R15 to all lanes of a new register.
+// share emits code that copies a scalar from R15 to all lanes of a new vector register, and records
+// that register under the given name. `size` is the scalar's size in bytes.
 func (w *laneWalk) share(name string, size int) {
 	w.shared[name] = w.take(1)
 	w.op("VDUP R15, V%d.%s", w.shared[name], arrangements[size])
@@ -169,7 +177,8 @@ func (w *laneWalk) declare(name string) {
 	w.share(name, 4)
 }
 
-// register returns the register of an operand in unrolled copy c.
+// register returns the number of the vector register that holds the named operand in copy c of the
+// unrolled loop body.
 func (w *laneWalk) register(name string, c int) int {
 	if r, ok := w.shared[name]; ok {
 		return r
@@ -177,9 +186,9 @@ func (w *laneWalk) register(name string, c int) int {
 	return w.own[name] + c
 }
 
-// pass emits one loop iteration. The copies argument is the number of vectors to process, and lanes
-// is the number of elements in each. The vectors' instructions are interleaved, so that an in-order
-// processor such as the Cortex-A53 rarely stalls.
+// pass emits one loop iteration, which processes `copies` vectors of `lanes` elements each. The
+// instructions for the different vectors are interleaved, so that an in-order processor such as the
+// Cortex-A53 rarely stalls.
 func (w *laneWalk) pass(copies, lanes int) {
 	for _, step := range w.steps {
 		s, first := w.slices[step[1]], w.register(step[1], 0)
@@ -189,7 +198,9 @@ func (w *laneWalk) pass(copies, lanes int) {
 		case "store":
 			w.storeLanes(s.to, first, copies, lanes*s.size)
 		case "once":
-			if lanes == 1 { // writing a scalar clears the rest of the register
+			// A single element was broadcast to all lanes, but must be summed only once. Moving the
+			// first lane onto itself as a scalar clears the other lanes.
+			if lanes == 1 {
 				w.op("%s F%d, F%[2]d", map[bool]string{false: "FMOVS", true: "FMOVD"}[w.double], first)
 			}
 		default:
@@ -218,7 +229,8 @@ func (w *laneWalk) load(s laneSlice, first, copies, lanes int) {
 	}
 }
 
-// reduce combines the totals and writes the result.
+// reduce emits code that combines the partial results of all unrolled copies and lanes, and stores
+// the outcome as the kernel's return value.
 func (w *laneWalk) reduce() {
 	total := w.own["total"]
 	for half := w.copies / 2; half > 0; half /= 2 {

@@ -1,8 +1,8 @@
 package main
 
-// clampDouble holds the steps that widen x to float64, multiply it by inverse and clamp it to
-// ±limit. They count the elements outside the limit. NaN is counted too, and propagates until the
-// conversion to an integer turns it into 0.
+// clampDouble is a fragment of a NEON loop body. It converts x to float64, multiplies it by
+// `inverse` and clamps it to ±limit. It also counts the elements that were outside the limit,
+// including NaN. A NaN is not clamped; the later conversion to an integer turns it into 0.
 const clampDouble = `
 	load x; fcvtl.2d x x; fmul.2d x x inverse
 	facge.2d t limit x; mvn.16b t t; once t; sub.2d total total t
@@ -54,12 +54,13 @@ func (a *neon) rowInt8() {
 	a.op("RET")
 }
 
-// columnsInt8 emits the code for the next columns of a row. ARMv8.0 has no byte dot-product
-// instruction, so products are widened to 16 bits. The sum of two products fits in 16 bits because
-// no weight is -128. These sums are added pairwise into two accumulators per column, which are
-// combined at the end.
+// columnsInt8 emits the code that computes the given number of outputs (columns) in one row of an
+// int8 matrix product. ARMv8.0 has no byte dot-product instruction, so products are widened to 16
+// bits. The sum of two products fits in 16 bits because no weight is -128. These sums are added
+// pairwise into two accumulators per column, which are combined at the end.
 func (a *neon) columnsInt8(columns int) {
-	const weights, inputs, products, sums = 0, 24, 8, 16 // first register of each group
+	// Each constant is the number of the first vector register that holds values of that kind.
+	const weights, inputs, products, sums = 0, 24, 8, 16
 	vectors := (columns + 3) / 4
 	for i := range 2 * vectors {
 		a.lanewise("eor.16b", sums+i, sums+i, sums+i)

@@ -1,7 +1,8 @@
 package main
 
-// laneOpcodes lists the vector instructions that the loops use. Each key consists of the mnemonic,
-// the arrangement of the result (for fmaxv, of the operand), and the immediate if there is one.
+// laneOpcodes lists the NEON instructions that the body of a laneLoop may use. A key such as
+// "fadd.4s" consists of the mnemonic, the lane arrangement of the result, and the immediate operand
+// if there is one. For fmaxv, the key has the arrangement of the operand instead.
 var laneOpcodes = map[string]encoding{
 	"add.2d":      {0x4ee08400, "add v%d.2d, v%d.2d, v%d.2d"},
 	"add.4s":      {0x4ea08400, "add v%d.4s, v%d.4s, v%d.4s"},

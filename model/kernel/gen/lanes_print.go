@@ -31,9 +31,8 @@ func (a *neon) lanewise(key string, registers ...int) {
 	a.word(e, registers...)
 }
 
-// whileLeft emits a loop that runs while at least n elements remain. The left argument names the
-// register that counts the remaining elements. Each iteration runs body and subtracts n from that
-// register.
+// whileLeft emits a loop that runs while at least n elements remain. `left` names the register that
+// counts the remaining elements. Each iteration runs `body` and subtracts n from that register.
 func (a *neon) whileLeft(left string, n int, body func()) {
 	again, done := a.newLabel("again"), a.newLabel("done")
 	a.op("SUBS $%d, %s", n, left)

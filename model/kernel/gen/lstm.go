@@ -2,8 +2,9 @@ package main
 
 import "github.com/mmcloughlin/avo/reg"
 
-// lstmGrad emits the fused backward step of an LSTM cell. It rounds at the same points as the
-// separate kernels. It is memory-bound, so the AVX-512 path also uses this AVX2 version.
+// lstmGrad emits one kernel for the whole backward step of an LSTM cell. The kernel rounds exactly
+// like the equivalent sequence of element-wise kernels. It is generated only for AVX2. Its speed is
+// limited by memory, so processors with AVX-512 use the same version.
 func (g *generator) lstmGrad() {
 	if g.wide() {
 		return

@@ -28,8 +28,9 @@ func (g *generator) move() {
 	g.end()
 }
 
-// moveVectors copies the given number of vectors to the destination, or adds them to it if the add
-// argument is set.
+// moveVectors emits code that copies the given number of vectors to the destination. If the
+// generated kernel is called with a non-zero `add` argument, the code adds them to the destination
+// instead.
 func (g *generator) moveVectors(to, from operand.Mem, vectors int) {
 	var values []reg.VecVirtual
 	for j := range vectors {

@@ -6,7 +6,9 @@ func (a *neon) transposeFloats() {
 	a.function("transposeNEON",
 		"(dst *float32, dstStride int, src *float32, srcStride, rows, cols int)")
 	a.loadPairs(0, "dst", "src", "rows")
-	a.op("SUB $4, R4") // R4, R5 = first row and column of the last block
+	// R4 and R5 hold the numbers of rows and columns. Subtract 4 from each to get the row and
+	// column at which the last 4×4 block starts.
+	a.op("SUB $4, R4")
 	a.op("SUB $4, R5")
 	a.squares("R6", "R4", func() {
 		a.op("MADD R6, R2, R3, R8")
@@ -20,9 +22,9 @@ func (a *neon) transposeFloats() {
 	a.op("RET")
 }
 
-// squares emits a loop over 4×4 blocks along one dimension. The index and last arguments name
-// registers. The loop runs body with the index register set to 0, 4, 8 and so on, and finally to
-// the start of the final block, which is held in last.
+// squares emits a loop over 4×4 blocks along one dimension of a matrix. `index` and `last` are
+// register names, and `last` holds the start of the final block. The loop runs `body` with `index`
+// set to 0, 4, 8 and so on, and finally to the value of `last`.
 func (a *neon) squares(index, last string, body func()) {
 	loop := a.newLabel("square")
 	a.op("MOVD ZR, %s", index)
@@ -51,7 +53,8 @@ func (a *neon) transposeSquare() {
 	}
 }
 
-// moveFloats emits the kernel for Move. The grid must not be empty. Strides are in bytes.
+// moveFloats emits the NEON kernel for Move, which copies or adds a grid of short vectors. The grid
+// must not be empty. Strides are in bytes.
 func (a *neon) moveFloats() {
 	a.function("moveNEON", "(dst *float32, dstRow, dstColumn int, src *float32, "+
 		"srcRow, srcColumn, rows, cols, n, add int)")
@@ -84,7 +87,9 @@ func (a *neon) moveGrid(add bool) {
 	a.op("RET")
 }
 
-// moveVector copies or adds R8 floats from R14 to R13: eight at a time, then four, two and one.
+// moveVector emits code that copies or adds floats from the address in R14 to the address in R13.
+// R8 holds the number of floats. The code moves eight at a time, and then four, two and one as
+// needed.
 func (a *neon) moveVector(add bool) {
 	loop, rest := a.newLabel("eight"), a.newLabel("rest")
 	a.op("LSR $3, R8, R15")

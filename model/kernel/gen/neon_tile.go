@@ -22,8 +22,10 @@ import (
 type neonTile struct {
 	*neon
 	rows, vectors int
-	lanes         int  // lanes used per vector; less than 4 only if vectors is 1
-	overlaps      bool // true if the last vector is at offset R16
+	lanes         int // lanes used per vector; less than 4 only if vectors is 1
+	// overlaps is true if the last vector of a row may overlap the previous vector. Register R16
+	// then holds the byte offset of the last vector.
+	overlaps bool
 }
 
 const neonTileRows = 4
@@ -42,7 +44,7 @@ var (
 // accumulates the product.
 func fmlaLane(lane int) encoding { return withLane(0x4f801000, "fmla", lane) }
 
-// fmulLane is like fmlaLane but does not accumulate.
+// fmulLane returns the instruction that multiplies a vector by one lane of another vector.
 func fmulLane(lane int) encoding { return withLane(0x4f809000, "fmul", lane) }
 
 // withLane returns the encoding of an instruction whose last operand is the given lane.
@@ -51,7 +53,8 @@ func withLane(word uint32, mnemonic string, lane int) encoding {
 		fmt.Sprintf("%s v%%d.4s, v%%d.4s, v%%d.s[%d]", mnemonic, lane)}
 }
 
-// products emits the matrix product tiles, their table, and the transpose and move kernels.
+// products emits the NEON kernels for float32 matrix products, and a Go table that lists them. It
+// also emits the kernels for Transpose and Move.
 func (a *neon) products() {
 	table := "\n// tilesNEON is indexed by number of rows - 1. The masked tile handles 1 to 15 " +
 		"columns.\nvar tilesNEON = [][6]tile{\n"
@@ -83,7 +86,9 @@ func (a *neon) loadPairs(first int, names ...string) {
 	}
 }
 
-// wholeTile emits the function that computes count blocks of 16 columns, and returns its name.
+// wholeTile emits a matrix product kernel for the given number of rows, and returns the kernel's
+// name. The kernel computes adjacent blocks of 16 columns; its `count` argument is the number of
+// blocks.
 func (a *neon) wholeTile(rows int) string {
 	name := fmt.Sprintf("tile%dx4NEON", rows)
 	a.beginTile(name)
@@ -98,8 +103,8 @@ func (a *neon) wholeTile(rows int) string {
 	return name
 }
 
-// edgeTile emits the function that computes the remaining count columns (1 to 15), and returns its
-// name.
+// edgeTile emits the matrix product kernel for the last 1 to 15 columns of the result, and returns
+// the kernel's name. The kernel's `count` argument is the number of columns.
 func (a *neon) edgeTile(rows int) string {
 	name := fmt.Sprintf("tile%dEdgeNEON", rows)
 	a.beginTile(name)
@@ -121,7 +126,8 @@ func (a *neon) edgeTile(rows int) string {
 // sum returns the accumulator register of vector j in row i.
 func (t neonTile) sum(i, j int) int { return 16 + 4*i + j }
 
-// each calls do for every accumulator.
+// each calls the given function for every accumulator of the tile. It passes the accumulator's
+// register number, its row i and its vector index j.
 func (t neonTile) each(do func(sum, i, j int)) {
 	for j := range t.vectors {
 		for i := range t.rows {
@@ -130,8 +136,8 @@ func (t neonTile) each(do func(sum, i, j int)) {
 	}
 }
 
-// emit emits the code that computes one tile. Within a block, the unrolled loops handle as many
-// steps of k as they can.
+// emit emits the code that computes one tile of a matrix product. Unrolled loops cover as much of
+// the inner dimension k as they can, and a simple loop covers the rest.
 func (t neonTile) emit() {
 	t.op("MOVD R2, R8")
 	t.op("MOVD R5, R14")
@@ -151,7 +157,9 @@ func (t neonTile) emit() {
 	for i := 1; i < t.rows; i++ {
 		t.op("ADD R3, R%d, R%d", 7+i, 8+i)
 	}
-	if t.rows == 4 && t.overlaps { // unroll more, as loop overhead matters in narrow tiles
+	// Loop overhead matters more in a tile with fewer than 16 columns, so unroll eight steps of the
+	// inner dimension instead of four.
+	if t.rows == 4 && t.overlaps {
 		t.adjacent(4, 8, func() { t.fourAlongRows(); t.fourAlongRows() })
 	}
 	t.adjacent(4, 4, t.fourAlongRows)
@@ -164,8 +172,9 @@ func (t neonTile) emit() {
 	t.epilogue()
 }
 
-// adjacent emits a loop whose body handles several steps of k. The loop is skipped unless the
-// stride in the given register is one float.
+// adjacent emits an unrolled loop over the inner dimension k of a matrix product. Each iteration
+// covers the given number of steps. The loop loads neighbouring elements together, so it is skipped
+// unless the register numbered `stride` holds a stride of one float.
 func (t neonTile) adjacent(stride, steps int, body func()) {
 	loop, rest, skip := t.newLabel("loop"), t.newLabel("rest"), t.newLabel("skip")
 	t.op("CMP $4, R%d", stride)
@@ -181,9 +190,10 @@ func (t neonTile) adjacent(stride, steps int, body func()) {
 	t.label(skip)
 }
 
-// beginTransposed emits a shortcut for the case where the matrix a is transposed. It initialises
-// the accumulators with the first two steps of k, instead of clearing them, and then jumps to the
-// given label. The saving matters for weight gradients, where k is only the batch size.
+// beginTransposed emits a faster start for a matrix product whose left matrix is transposed.
+// Instead of clearing the accumulators, the code initialises them with the first two terms of each
+// sum, and then jumps to the given label. The saving matters for weight gradients, whose sums have
+// only one term per example in the batch.
 func (t neonTile) beginTransposed(begun string) {
 	otherwise := t.newLabel("clear")
 	t.op("CMP $4, R3")
@@ -195,8 +205,10 @@ func (t neonTile) beginTransposed(begun string) {
 	t.label(otherwise)
 }
 
-// twoColumns emits two steps of k for the case where the matrix a is transposed. One load then
-// reads a column of a, with a value for each of the tile's four rows.
+// twoColumns emits code that multiplies two columns of the left matrix by two rows of the right
+// matrix, and adds the products to the accumulators. The left matrix must be transposed, so that
+// one load reads a column for all four rows of the tile. `first` gives the instruction for the
+// first column, which may overwrite the accumulators instead.
 func (t neonTile) twoColumns(first func(lane int) encoding) {
 	for step := range 2 {
 		t.op("VLD1.P (R8)(R4), [V%d.S4]", step)
@@ -206,8 +218,9 @@ func (t neonTile) twoColumns(first func(lane int) encoding) {
 	t.each(func(sum, i, j int) { t.word(fmlaLane(i), sum, 8+j, 1) })
 }
 
-// fourAlongRows emits four steps of k with one load per row of a. It loads b one step ahead,
-// because small cores execute in order.
+// fourAlongRows emits code that adds four terms to each sum of the matrix product. It reads four
+// elements of each row of the left matrix with one load. It loads the rows of the right matrix one
+// step early, because small cores execute instructions in order.
 func (t neonTile) fourAlongRows() {
 	t.load(4, 14, 6)
 	for i := range t.rows {
@@ -221,8 +234,8 @@ func (t neonTile) fourAlongRows() {
 	}
 }
 
-// singleSteps emits a loop over the remaining steps of k, for any strides. At least one step must
-// remain.
+// singleSteps emits a loop that adds the remaining terms to each sum of the matrix product, one
+// term per iteration. It works for any strides. At least one term must remain.
 func (t neonTile) singleSteps() {
 	loop := t.newLabel("single")
 	t.label(loop)
@@ -235,9 +248,10 @@ func (t neonTile) singleSteps() {
 	t.op("CBNZ R12, %s", loop)
 }
 
-// epilogue scales the accumulators, adds the existing dst and the bias, applies ReLU and stores the
-// result, as the flags request. An SGD step only adds to dst and has a small k, so it gets its own
-// faster epilogue.
+// epilogue emits the code that finishes a tile and stores it. Depending on the kernel's flags, the
+// code scales the sums, adds the existing contents of dst, adds the bias and applies ReLU. The case
+// of only adding to dst has its own faster code. SGD updates use that case, and their sums have few
+// terms.
 func (t neonTile) epilogue() {
 	general, end := t.newLabel("general"), t.newLabel("end")
 	t.op("MOVD R0, R15")
@@ -274,7 +288,8 @@ func (t neonTile) epilogue() {
 	t.label(end)
 }
 
-// when emits code that runs if a flag is set.
+// when emits the code of `body`, and a branch that skips it unless the given bit is set in the
+// kernel's flags argument.
 func (t neonTile) when(flag uint, body func()) {
 	skip := t.newLabel("unset")
 	t.op("TBZ $%d, R23, %s", bits.TrailingZeros(flag), skip)
@@ -282,7 +297,8 @@ func (t neonTile) when(flag uint, body func()) {
 	t.label(skip)
 }
 
-// stay is the stride argument for a load that does not advance its pointer.
+// stay can be passed to neonTile.load instead of a stride register. The load then leaves its
+// pointer unchanged.
 const stay = -1
 
 // load reads a row of the tile into consecutive vector registers starting at v. base and stride are

@@ -10,7 +10,8 @@ import (
 const panelSignature = "func(dst *float32, dstStride int, a *float32, aRow int, " +
 	"b, ahead *float32, k int, alpha float32, bias *float32, flags int)"
 
-// panelTiles emits the tiles for panels that are two vectors wide, and the table that lists them.
+// panelTiles emits the AVX2 matrix product kernels for a right matrix that is packed into panels,
+// and a table of those kernels. A panel is a contiguous block of columns, two vectors wide.
 func (g *generator) panelTiles() {
 	if g.wide() {
 		return
@@ -25,9 +26,10 @@ func (g *generator) panelTiles() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// panelTile emits a tile for the case where b and the rows of a are contiguous. It sums in the same
-// order as the general tile. It also prefetches its rows of dst and, for each step of k, one vector
-// from the address in the kernel's "ahead" argument.
+// panelTile emits a matrix product kernel for the case where the right matrix and the rows of the
+// left matrix are contiguous. It sums in the same order as the general kernel. It also prefetches
+// its rows of dst. For each row of the right matrix, it prefetches one more vector from the address
+// in the kernel's `ahead` argument.
 func (g *generator) panelTile(name string, t tile) {
 	const unroll, line = 4, 64
 	g.begin(name, panelSignature, fmt.Sprintf("computes %d rows of a panel.", t.rows))

@@ -16,7 +16,8 @@ func (g *generator) pools() {
 		func(src operand.Mem) { g.loadTo(src, top) },
 		func(src operand.Mem) {
 			x, largest := g.load(src), g.vec()
-			g.VMAXPS(x, top, largest) // this operand order propagates a NaN in x
+			// VMAXPS returns its first operand if either is NaN, so a NaN in x is preserved.
+			g.VMAXPS(x, top, largest)
 			g.choose(unordered, top, top, top, largest, top)
 		},
 		func() { g.store(top, operand.Mem{Base: dst}) })
@@ -25,7 +26,9 @@ func (g *generator) pools() {
 		"implements RoutePool; step and width are in bytes.")
 	zero, left, largest := g.zero(), g.vec(), g.vec()
 	further, grad, src, tops := g.word("dst"), g.word("grad"), g.word("src"), g.word("top")
-	g.SUBQ(src, further) // distance from src to dst
+	// Turn the dst pointer into an offset from src, so that any address in src can be converted to
+	// the matching address in dst.
+	g.SUBQ(src, further)
 	g.windows(src, []reg.GPVirtual{grad, tops},
 		func(operand.Mem) {
 			g.loadTo(operand.Mem{Base: grad}, left)
@@ -36,7 +39,8 @@ func (g *generator) pools() {
 			g.choose(equal, largest, x, left, zero, hit)
 			g.xor(hit, left, left)
 			src.Index, src.Scale = further, 1
-			// unless adding, skip the load, which would stall on the last masked store
+			// Load the old value of dst only if the kernel must add to it. The load is slow,
+			// because it has to wait for the previous masked store.
 			only := g.label("only")
 			g.CMPQ(g.address("add"), operand.I32(0))
 			g.JEQ(operand.LabelRef(only))

@@ -26,7 +26,7 @@ func (g *generator) rowwise() {
 			w.put(v, "dst")
 		}
 	})
-	if !g.wide() { // the AVX-512 path also uses the AVX2 version
+	if !g.wide() { // Generate softmaxRows only for AVX2. Processors with AVX-512 use the same version.
 		g.softmaxRows()
 	}
 }
@@ -48,7 +48,8 @@ func (g *generator) softmaxRows() {
 		g.CMPQ(at, to)
 		g.JCS(operand.LabelRef(loop))
 	}
-	// rows reduces each row to one value, and then applies that value to each element of the row.
+	// rows emits a pass over all rows. It reduces each row to one value, such as its maximum, and
+	// then combines every element of the row with that value, for example by subtracting it.
 	rows := func(start float64, reduce, apply func(...operand.Op)) {
 		row, next, loop := g.copyOf(first), g.GP64(), g.label("row")
 		g.Label(loop)
@@ -66,12 +67,14 @@ func (g *generator) softmaxRows() {
 		g.CMPQ(row, end)
 		g.JCS(operand.LabelRef(loop))
 	}
-	rows(math.Inf(-1), g.VMAXPS, g.VSUBPS) // a NaN stays in place and later makes the sum NaN
+	// Subtract each row's maximum. The maximum may ignore a NaN, but the NaN stays in the row and
+	// later makes the row's sum NaN.
+	rows(math.Inf(-1), g.VMAXPS, g.VSUBPS)
 	exp, least := g.exponential(), g.float32s(-60)
 	vectors(first, end, func(m operand.Mem) {
 		v, tiny := g.load(m), g.vec()
 		g.VCMPPS(operand.U8(less), least, v, tiny)
-		g.VMAXPS(v, least, v) // avoid subnormal results, which are slow
+		g.VMAXPS(v, least, v) // clamp at -60, so that exp gives no subnormal results, which are slow
 		exp(v)
 		g.VANDNPS(v, tiny, v)
 		g.store(v, m)

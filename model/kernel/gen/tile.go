@@ -22,10 +22,11 @@ type tile struct {
 // shapes lists the tile shapes for the instruction set. The more rows a tile has, the fewer vectors
 // fit in the registers.
 func (g *generator) shapes() (shapes []tile) {
-	// for 16 registers; widths maps vectors to max rows
+	// AVX2 has 16 vector registers. widths maps a tile's width in vectors to the maximum number of
+	// rows that fit in those registers.
 	maxRows, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1}
 	if g.wide() {
-		maxRows, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // 32 registers
+		maxRows, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // AVX-512 has 32 vector registers
 	}
 	for rows := 1; rows <= maxRows; rows++ {
 		for _, v := range []int{1, 2, 4, 8} {
@@ -57,7 +58,7 @@ func (t tile) name() string {
 	return fmt.Sprintf("tile%dx%d", t.rows, t.vectors)
 }
 
-// tiles emits all tiles and the table that lists them.
+// tiles emits a matrix product kernel for every tile shape, and a Go table that lists the kernels.
 func (g *generator) tiles() {
 	fmt.Fprintf(&g.tables,
 		"\n// tiles%s is indexed by number of rows - 1, and by width in vectors: 1 (masked), 1,\n// 2 "+
@@ -79,13 +80,13 @@ func (g *generator) tiles() {
 	fmt.Fprint(&g.tables, "},\n}\n")
 }
 
-// split returns the number of sets of accumulators that the tile uses; consecutive steps of k use
-// different sets. This keeps the additions independent of each other, so that a core can have eight
-// of them in flight.
+// split returns the number of separate sets of accumulators that the tile uses. A small tile adds
+// consecutive terms of each sum to different sets. These additions do not depend on each other, so
+// a core can execute eight of them at once.
 func (t tile) split() int { return max(1, min(4, (t.rows*t.vectors+7)/(t.rows*t.vectors))) }
 
-// tile emits one tile kernel. An unmasked kernel computes count adjacent tiles, moving along the
-// rows of dst and b.
+// tile emits the matrix product kernel for one tile shape. Unless the shape uses a lane mask, one
+// call computes several tiles side by side. The kernel's `count` argument gives their number.
 func (g *generator) tile(t tile) {
 	what := fmt.Sprintf("computes count adjacent tiles, each of %d rows by %d vectors.",
 		t.rows, t.vectors)
@@ -115,7 +116,8 @@ func (g *generator) tile(t tile) {
 	g.end()
 }
 
-// behind calls f with the tile's lane mask active if j is the last vector.
+// behind calls f, which emits code for vector j of a tile's row. Only the last vector of a row can
+// be partly used, so behind enables the tile's lane mask during f only for that vector.
 func (g *generator) behind(t tile, j int, f func()) {
 	if j == t.vectors-1 {
 		g.mask = t.lanes
@@ -124,8 +126,9 @@ func (g *generator) behind(t tile, j int, f func()) {
 	g.mask = nil
 }
 
-// operand returns m as the memory operand for vector j. If the vector is masked, it loads the
-// vector and returns the register instead.
+// operand returns the operand through which an instruction reads vector j of a tile's row from the
+// address m. Normally this is m itself. If the vector is only partly used, operand emits a masked
+// load and returns the loaded register.
 func (g *generator) operand(t tile, j int, m operand.Mem) (op operand.Op) {
 	if !t.masked || j < t.vectors-1 {
 		return m
@@ -134,7 +137,9 @@ func (g *generator) operand(t tile, j int, m operand.Mem) (op operand.Op) {
 	return op
 }
 
-// rowsAt addresses the rows of a matrix with two pointers and three multiples of the stride.
+// rowsAt holds the registers with which a single x86 memory operand can address any of 14 matrix
+// rows. base and base7 point to rows 0 and 7. The other registers hold 1, 3 and 5 times the row
+// stride.
 type rowsAt struct{ base, base7, stride, stride3, stride5 reg.GPVirtual }
 
 func (g *generator) rowsAt(base, stride reg.GPVirtual, rows int) rowsAt {
@@ -171,7 +176,8 @@ func (r rowsAt) row(i int) operand.Mem {
 	return operand.Mem{Base: r.base, Index: r.stride, Scale: uint8(i)} // i is 1, 2, 4 or 8
 }
 
-// accumulate emits the loop over k and returns the sums, row by row.
+// accumulate emits the loop over the inner dimension k of the matrix product. It returns the
+// registers that hold the tile's sums, row by row.
 func (g *generator) accumulate(t tile) [][]reg.VecVirtual {
 	a := g.rowsAt(g.word("a"), g.word("aRow"), t.rows)
 	aCol, b, bStride, k, blocks := g.word("aCol"), g.word("b"), g.word("bStride"), g.GP64(),
@@ -236,10 +242,13 @@ func (g *generator) accumulate(t tile) [][]reg.VecVirtual {
 	return acc[0]
 }
 
-// multiply adds one step of k to the accumulators.
+// multiply emits code that adds one term to each sum of the tile. The terms are the products of one
+// column of the left matrix and one row of the right matrix.
 func (g *generator) multiply(t tile, a rowsAt, b reg.GPVirtual, acc [][]reg.VecVirtual) {
 	at := func(j int) operand.Mem { return operand.Mem{Base: b, Disp: j * g.bytes()} }
-	if t.rows == 1 { // b is used only once, so read it directly from memory
+	// With a single row, each vector of the right matrix b is used only once. Read it directly from
+	// memory instead of loading it into a register.
+	if t.rows == 1 {
 		x := g.vec()
 		g.VBROADCASTSS(a.row(0), x)
 		for j := range t.vectors {
@@ -264,8 +273,8 @@ func (g *generator) multiply(t tile, a rowsAt, b reg.GPVirtual, acc [][]reg.VecV
 	}
 }
 
-// epilogue scales the accumulators, adds the existing dst and the bias, applies ReLU and stores the
-// result, as the flags request.
+// epilogue emits the code that finishes a tile and stores it. Depending on the kernel's flags, the
+// code scales the sums, adds the existing contents of dst, adds the bias and applies ReLU.
 func (g *generator) epilogue(t tile, acc [][]reg.VecVirtual) {
 	each := func(do func(i, j int, v reg.VecVirtual)) {
 		for i := range acc {
@@ -306,7 +315,7 @@ func (g *generator) epilogue(t tile, acc [][]reg.VecVirtual) {
 	g.TESTQ(operand.U32(flagReLU), flags)
 	g.JEQ(operand.LabelRef(store))
 	zero := g.zero()
-	// this operand order propagates NaN
+	// Apply ReLU. VMAXPS returns its first operand if either is NaN, so a NaN in v is preserved.
 	each(func(_, _ int, v reg.VecVirtual) { g.VMAXPS(v, zero, v) })
 	g.Label(store)
 	each(func(i, j int, v reg.VecVirtual) { g.behind(t, j, func() { g.store(v, at(i, j)) }) })

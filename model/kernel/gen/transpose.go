@@ -5,9 +5,9 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// transpose emits the kernel for dst = srcᵀ. It transposes blocks of width × width in registers. At
-// the edges it reads the last row again in place of missing rows, and does not store the extra
-// results.
+// transpose emits the kernel for dst = srcᵀ. The kernel transposes square blocks in registers, with
+// one vector per row. A block at the edge of src may have too few rows. The kernel then reads the
+// last row again in place of the missing rows, and does not store the extra results.
 func (g *generator) transpose() {
 	g.begin("transpose", "func(dst *float32, dstStride int, src *float32, srcStride, rows, cols int)",
 		"computes dst = srcᵀ. Strides are in bytes; rows and cols are the dimensions of src.")
@@ -46,9 +46,10 @@ func (g *generator) transpose() {
 	g.end()
 }
 
-// transposeBlock transposes one block. For a block at the edge of src, the registers rows and cols
-// hold the remaining size of src. After the last column of such a block, the code jumps to the
-// label given in the leave argument.
+// transposeBlock emits code that transposes one square block. For a full block, `rows` and `cols`
+// are nil. For a partial block at the edge of src, they are registers that hold the numbers of
+// remaining rows and columns. The code jumps to the label `leave` once it has written all remaining
+// columns.
 func (g *generator) transposeBlock(
 	from, srcStride, to, dstStride, rows, cols reg.Register, leave string,
 ) {
@@ -101,7 +102,9 @@ func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 		g.VUNPCKLPS(v[i+1], v[i], pairs[i])
 		g.VUNPCKHPS(v[i+1], v[i], pairs[i+1])
 	}
-	quads := make([]reg.VecVirtual, n) // quads[4r+c]: column c of rows 4r to 4r+3, per 128-bit lane
+	// Transpose each 4×4 sub-block. Every 128-bit lane of quads[4r+c] will hold column c of that
+	// lane's sub-block in rows 4r to 4r+3.
+	quads := make([]reg.VecVirtual, n)
 	for i := 0; i < n; i += 4 {
 		for c := range 4 {
 			quads[i+c] = g.vec()
@@ -111,7 +114,9 @@ func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 		g.VUNPCKLPD(pairs[i+3], pairs[i+1], quads[i+2])
 		g.VUNPCKHPD(pairs[i+3], pairs[i+1], quads[i+3])
 	}
-	out := make([]reg.VecVirtual, n) // out[4l+c] is lane l of quads[c], quads[4+c], …
+	// Rearrange the sub-blocks. The output row out[4l+c] consists of the 128-bit lane number l from
+	// each of quads[c], quads[4+c] and so on.
+	out := make([]reg.VecVirtual, n)
 	for i := range out {
 		out[i] = g.vec()
 	}
@@ -122,9 +127,12 @@ func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 			continue
 		}
 		low, high, low2, high2 := g.vec(), g.vec(), g.vec(), g.vec()
-		g.VSHUFF32X4(operand.U8(0x88), quads[4+c], quads[c], low)     // lanes 0 and 2 of both
-		g.VSHUFF32X4(operand.U8(0xdd), quads[4+c], quads[c], high)    // lanes 1 and 3 of both
-		g.VSHUFF32X4(operand.U8(0x88), quads[12+c], quads[8+c], low2) // same for the next two quads
+		// Take the 128-bit lanes 0 and 2 from each of the two source vectors.
+		g.VSHUFF32X4(operand.U8(0x88), quads[4+c], quads[c], low)
+		// Take the 128-bit lanes 1 and 3 from each of the two source vectors.
+		g.VSHUFF32X4(operand.U8(0xdd), quads[4+c], quads[c], high)
+		// Take the even lanes, and then the odd lanes, from the vectors for rows 8 to 15.
+		g.VSHUFF32X4(operand.U8(0x88), quads[12+c], quads[8+c], low2)
 		g.VSHUFF32X4(operand.U8(0xdd), quads[12+c], quads[8+c], high2)
 		g.VSHUFF32X4(operand.U8(0x88), low2, low, out[c])
 		g.VSHUFF32X4(operand.U8(0x88), high2, high, out[4+c])

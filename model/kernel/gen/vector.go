@@ -12,7 +12,7 @@ import (
 type walk struct {
 	*generator
 	pointers map[string]reg.GPVirtual
-	sizes    map[string]int // element size in bytes, if not 4
+	sizes    map[string]int // element size in bytes, by slice name; the default is 4
 	offset   int            // index of the current vector's first element
 }
 
@@ -31,9 +31,9 @@ func (w *walk) size(slice string) int {
 func (w *walk) get(slice string) reg.VecVirtual  { return w.load(w.at(slice)) }
 func (w *walk) put(v reg.Register, slice string) { w.store(v, w.at(slice)) }
 
-// along emits a loop over the named slices; the first slice determines the length. The main loop
-// processes unroll vectors at a time. A tail loop then processes single vectors with a mask, which
-// affects only the last vector.
+// along emits a loop over the named slices; the first slice determines the length. Each iteration
+// of the main loop processes `unroll` vectors. A second loop processes the rest one vector at a
+// time, with a lane mask because the last vector may be incomplete.
 func (g *generator) along(
 	slices string, sizes map[string]int, unroll int, step func(w *walk, u int),
 ) {
@@ -76,8 +76,8 @@ func (g *generator) along(
 	g.Label(done)
 }
 
-// each emits an element-wise kernel. prepare loads the scalars and returns the function that emits
-// the loop body.
+// each emits an element-wise kernel over float32 slices. The `prepare` callback loads the scalar
+// arguments, and returns the function that emits the loop body.
 func (g *generator) each(
 	name, slices, scalars, doc string, unroll int, prepare func() func(w *walk),
 ) {
@@ -142,7 +142,8 @@ func (g *generator) elementwise() {
 		zero := g.zero()
 		return func(w *walk) {
 			v := w.get("x")
-			g.VMAXPS(v, zero, v) // this operand order propagates NaN
+			// VMAXPS returns its first operand if either is NaN, so a NaN in v is preserved.
+			g.VMAXPS(v, zero, v)
 			w.put(v, "dst")
 		}
 	})
@@ -248,7 +249,8 @@ func (g *generator) reductions() {
 	g.along("x", nil, lanes, func(w *walk, u int) { g.VADDPS(w.get("x"), acc[u], acc[u]) })
 	sum(acc)
 
-	// Absolute values have the same order as their bit patterns read as integers, with NaN largest.
+	// The maxAbs kernel compares absolute values as integers. Their bit patterns are in the same
+	// order as the floats, and a NaN compares as larger than any number.
 	g.begin("maxAbs", "func(x []float32) float32", "returns the largest absolute value.")
 	acc = start()
 	magnitude := g.words(1<<31 - 1)
@@ -265,8 +267,9 @@ func (g *generator) reductions() {
 	g.max()
 }
 
-// max emits the kernel that finds the largest element. VMAXPS does not propagate NaN, so a second
-// accumulator records it: a lane that sees NaN becomes all ones, which is itself a NaN.
+// max emits the kernel that finds the largest element, or NaN if any element is NaN. VMAXPS can
+// lose a NaN, so a second accumulator records it. When a lane reads a NaN, all bits of that lane
+// are set in the second accumulator. That bit pattern is itself a NaN.
 func (g *generator) max() {
 	g.begin("max", "func(x []float32) float32", "returns the largest element.")
 	lowest, nans := g.words(0xff800000), g.zero()
@@ -287,6 +290,7 @@ func (g *generator) max() {
 	})
 	g.fold(nans, func(x, y, dst reg.Register) { g.VPOR(x, y, dst) })
 	g.fold(top, func(x, y, dst reg.Register) { g.VMAXPS(x, y, dst) })
-	g.VPOR(nans.AsX(), top.AsX(), top.AsX()) // an all-ones bit pattern is a NaN
+	// If any element was NaN, this sets all bits of the result, which makes it a NaN too.
+	g.VPOR(nans.AsX(), top.AsX(), top.AsX())
 	g.returnWord(top)
 }

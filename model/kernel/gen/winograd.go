@@ -41,8 +41,9 @@ func (g *generator) winograd() {
 	}
 }
 
-// transform multiplies six vectors by a matrix. Every row of the matrix must contain a 1; the sum
-// starts with that term.
+// transform emits code that multiplies six vectors by a constant matrix. Every row of the matrix
+// must contain a 1, because each sum is initialised by copying the vector that has this
+// coefficient.
 func (g *generator) transform(matrix [][6]float64, to, from rowsAt) {
 	var x []reg.VecVirtual
 	for j := range 6 {
