@@ -4,7 +4,8 @@ package kernel
 // of products in 16 bits. These additions can saturate. The constants name three variants (forms)
 // of the kernel, each of which avoids saturation in a different way, so that the sums are exact.
 const (
-	// for any inputs; uses their absolute values and moves their signs to the weights
+	// formSigned accepts any inputs. It uses their absolute values, and transfers their signs to
+	// the weights.
 	formSigned   = iota
 	formUnsigned // for inputs from 0 to 127, as after ReLU
 	formNarrow   // for weights from QuantiseNarrow and inputs offset by 128

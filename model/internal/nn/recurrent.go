@@ -34,7 +34,8 @@ type recurrent struct {
 type cell struct {
 	sums       int
 	inputGates int // number of a unit's pre-activation sums that depend on the layer's input
-	// index of a unit's first pre-activation sum that depends on the previous time step
+	// firstRecurrentGate is the index of a unit's first pre-activation sum that depends on the
+	// previous time step.
 	firstRecurrentGate int
 	// saved is the number of extra values that each hidden unit stores in a time step, in addition
 	// to its output. An example is the cell state of an LSTM. The next time step and the backward

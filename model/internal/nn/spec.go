@@ -107,7 +107,7 @@ func Protocol(layers []LayerSpec) uint32 {
 		_, isFunction := formulaFuncs[l.Activation]
 		return l.Kind == "activation" &&
 			(isFunction || l.Activation == "exp" || l.Activation == "logit") ||
-			// used by imported tree ensembles that average several classifiers
+			// Imported tree ensembles use mean-logit to average several classifiers.
 			l.Activation == "mean-logit" ||
 			slices.Contains([]string{"dot", "gather", "sum", "where"}, l.Kind)
 	}) {

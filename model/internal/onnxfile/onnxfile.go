@@ -44,7 +44,7 @@ type Graph struct {
 	Nodes     []Node             // in the file's order, without Constant nodes
 	Constants map[string]*Tensor // initialisers, and the outputs of Constant nodes
 
-	// protobuf fields in the file that this parser does not recognise
+	// UnknownFields lists the protobuf fields in the file that this parser does not recognise.
 	UnknownFields modelimport.UnknownKeys
 }
 

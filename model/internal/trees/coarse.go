@@ -17,7 +17,8 @@ func (e *Ensemble) Coarse() *Ensemble { return newEnsemble(e.Shape, true) }
 type histogramUnits struct {
 	g, h     uint
 	dithered bool
-	// the largest absolute gradient and Hessian of one row, after dropping those bits
+	// maxPerRow holds the largest absolute gradient and Hessian that one row can add to a
+	// histogram, after their low bits have been dropped.
 	maxPerRow gradPair
 }
 

@@ -35,7 +35,7 @@ func (g *generator) strip(name string, vectors int) {
 		g.ADDQ(operand.I32(8), list)
 		return operand.Mem{Base: at}
 	}
-	// address of the second value in the pair that next has just read
+	// After each call to next, this operand addresses the second value of the pair just read.
 	second := operand.Mem{Base: list, Disp: -4}
 	row, term, done := g.label("row"), g.label("term"), g.label("done")
 	g.Label(row)
