@@ -211,7 +211,7 @@ var errNoLoss = errors.New(
 
 // Touched returns, in order, the parameter ranges that the last call to Train may have changed.
 // These are all parameters except frozen layers and embedding rows that no example used. The result
-// is valid until the next call.
+// is valid until the next call. It is nil for models without gradients, such as trees.
 func (t *Trainer) Touched() []Range {
 	if t.gradients == nil {
 		return nil
