@@ -61,7 +61,8 @@ func (r *Records) Weight(of WeightKey, rows int64) int64 {
 
 // weights returns the rounded row counts that the node has published as its weights, or nil if
 // their file is damaged. In that case the node rounds its row counts from scratch. A weight may
-// then change by one rounding step, which reveals too little to justify declining all jobs.
+// then fall once, by up to half, to the current rounded count. That reveals too little to justify
+// declining all jobs.
 func (r *Records) weights() (all []publicWeight) {
 	body, err := r.load(filepath.Join(r.dir, weightsFile))
 	if err != nil || json.Unmarshal(body, &all) != nil {

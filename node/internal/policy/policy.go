@@ -21,8 +21,8 @@ import (
 type Policy struct {
 	// the value "example" allows only differentially private jobs; implied by epsilon or user
 	Protect string `json:"protect,omitempty" yaml:"protect"`
-	// column that identifies the users whom jobs must protect; if unset, jobs must protect
-	// individual rows
+	// column that identifies the users whom jobs must protect; if unset, protect and epsilon
+	// apply to individual rows
 	User string `json:"user,omitempty" yaml:"user"`
 	// lifetime privacy budget of each row, across all jobs
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"no limit"`
