@@ -53,7 +53,10 @@ func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome,
 		if err := sent.restore(o.row, rows[i]); err != nil {
 			return nil, err
 		}
-		if err := o.label(sent, rows[i], v); err != nil {
+		if err := o.label(sent, rows[i], v); errors.Is(err, schemas.ErrNotBoolean) {
+			return nil, fmt.Errorf("outcome: %w; give the outcome as true or false, even if your data "+
+				"files use other words for it", err)
+		} else if err != nil {
 			return nil, fmt.Errorf("outcome: %w", err)
 		}
 		if all, labels = append(all, o), labels+len(o.labels); labels > maxRows {

@@ -3,7 +3,9 @@ package jobcmd
 import (
 	"context"
 	"fmt"
-	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
@@ -30,12 +32,9 @@ func (c jobNameFlags) control(
 	}
 	reply, err := f.Operators().ControlJob(ctx,
 		&choirv1.ControlJobRequest{Name: c.Name, Action: action, Rounds: rounds})
-	// If the error ends with the generic text of ErrState, it reports only that the job's state
-	// does not allow the action. Add a hint that tells the user what to try.
-	if err != nil && strings.HasSuffix(err.Error(), state.ErrState.Error()) {
-		return usererr.WithHint(client.Explain(err), fmt.Sprintf("run choir job show %s to see why; "+
-			"use choir job resume for a paused job, and choir job continue for a job that has ended",
-			c.Name))
+	if status.Code(err) == codes.FailedPrecondition {
+		return usererr.WithHint(client.Explain(err),
+			fmt.Sprintf("run choir job show %s to see the job's state and the reason for it", c.Name))
 	}
 	if err != nil {
 		return client.JobError(c.Name, err)

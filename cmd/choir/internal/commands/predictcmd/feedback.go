@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 )
@@ -64,12 +62,6 @@ func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		if err = c.send(ctx, s, name, &taken); !errors.Is(err, node.ErrUnknownPrediction) {
 			break
 		}
-	}
-	// Detect an invalid boolean outcome by its message, because the node's response contains only
-	// the text of the error.
-	if err != nil && strings.Contains(err.Error(), schemas.Quoted(c.Outcome)+" is not true or false") {
-		return usererr.WithHint(err, "give the outcome as true or false, even if your data files "+
-			"use other words for it")
 	}
 	if err != nil {
 		return err
