@@ -42,8 +42,8 @@ func (c operatorsService) ControlJob(
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 	}
 	if req.Action == state.ActionContinue {
-		// Reject the request if the job could not start a run now. Ignore an error from the check
-		// itself: the run then starts and fails, and the job's status shows the cause.
+		// Reject the request if the job could not start a run now. If WhyCannotRun itself fails,
+		// let the run start anyway. The run then fails too, and the job's status shows the cause.
 		why, _ := c.rounds.WhyCannotRun(ctx, before, was)
 		if why != "" {
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s cannot start a run: %s",
@@ -55,9 +55,9 @@ func (c operatorsService) ControlJob(
 		ForProtection: req.ForProtection && protocol.SwitchToMasking.In(before.Speaks()),
 	}}}
 	c.rounds.Measure(ctx, cmd)
-	// Commit retries the command if the leader's response is lost. If the first try succeeded, the
-	// retry is rejected because the job is already running. The goesOn function detects this case,
-	// so that the call still succeeds.
+	// proposer.Commit retries the command if the leader's response is lost. If the first try had
+	// succeeded, the retry is rejected because the job is already running. `goesOn` detects this
+	// case, so that it is reported as success.
 	goesOn := func(s *state.State) bool {
 		return req.Action == state.ActionContinue && was.Ended() && !s.Jobs[req.Name].Ended()
 	}

@@ -96,8 +96,8 @@ func (c peersService) Presence(
 		reply.Conditions = c.presence.LocalConditions(req.Conditions)
 		return reply, nil
 	}
-	// Add this coordinator's health and disk usage. Requests about a specific job do not need them,
-	// and are frequent during rounds.
+	// Add this coordinator's health and disk usage, except in requests about a specific job. Such
+	// requests are frequent during rounds and do not need this information.
 	if req.Declined == nil && req.Job == "" {
 		reply.Trouble, reply.TroubleCause = reasonpb.Encode(c.healthProblem())
 		reply.DiskBytes = c.diskUsage.get(c.deps.Now()).bytes

@@ -21,18 +21,18 @@ const stepToRMS = 4
 
 // Finer step sizes for special cases, as multiples of the vector's root mean square.
 const (
-	// mirroredToRMS applies to an update vector that nodes also add to their own state, as in
-	// SCAFFOLD. Its rounding errors feed back into the next round, and would grow with a coarser
-	// step size.
+	// mirroredToRMS is the relative step size for an update vector that nodes also add to their own
+	// state, as in SCAFFOLD. The vector's rounding errors feed back into the next round, and would
+	// grow with a coarser step size.
 	mirroredToRMS = 1
-	// singleToRMS applies where the rounding errors of different nodes do not average out. For
-	// example, a robust rule may take the median of the individual updates. With a coarse step
-	// size, most values would round to zero, and so would their median.
+	// singleToRMS is the relative step size for cases in which the nodes' rounding errors do not
+	// average out. For example, robust aggregation may take the median of the updates. With a
+	// coarse step size, most values would round to zero, and so would their median.
 	singleToRMS = 1.0 / 16
-	// noisedToRMS applies to a differentially private update, which is mostly noise. Rounding with
-	// stepToRMS would triple the update's variance. In addition, all nodes use the step size of the
-	// median node. That step size must also suit a much larger node, which has less noise and a
-	// larger weight.
+	// noisedToRMS is the relative step size for a differentially private update, which is mostly
+	// noise. It is small for two reasons. First, the usual step size (stepToRMS) would triple the
+	// update's variance. Second, all nodes share one step size, so it must also suit the largest
+	// nodes. Their updates have less noise and more weight than the median node's.
 	noisedToRMS = 1.0 / 32
 )
 
@@ -41,10 +41,10 @@ const (
 // noisedToRMS.
 const noisedBits = 7
 
-// largeModelParams is the number of parameters from which the adaptive codec compresses updates at
-// full strength. Updates of smaller models are small anyway, so they use a proportionally finer
-// quantisation step. A model of half the size needs one more bit per parameter, but its updates are
-// still smaller in total.
+// largeModelParams is the model size, in parameters, at which the adaptive codec reaches its
+// coarsest quantisation step (stepToRMS). Smaller models use a proportionally finer step, because
+// their updates are small anyway. Halving the model size costs one more bit per parameter, but
+// still gives a smaller update.
 const largeModelParams = 1 << 16
 
 // ballotLen is the number of options that a node has when it votes on the next quantisation step
@@ -52,8 +52,8 @@ const largeModelParams = 1 << 16
 const ballotLen = 32
 
 // ballotChoices defines the options that nodes have when they vote on the next quantisation step
-// size. The options are numbered from 0 to maxMove. The stay field is the option that keeps the
-// step size, and the spacing field is the difference in exponent between adjacent options.
+// size. The options are numbered from 0 to `maxMove`. Option number `stay` keeps the current step
+// size. `spacing` is the difference between the exponents of adjacent options.
 //
 // In the first round, adjacent options differ by a factor of two, so that any model reaches a
 // suitable step size by the second round.
@@ -74,8 +74,9 @@ func (a *Algorithm) ballots() int {
 	return 1 + a.Strategy.Needs().Vectors
 }
 
-// choices returns the options for the vote on the next quantisation step size of an update's i-th
-// vector. The options are changes relative to a reference step size, which is the second result.
+// choices returns the options from which nodes choose when they vote on the next quantisation step
+// size of vector i. It also returns the base step size. Each option is a change relative to that
+// base.
 func (a *Algorithm) choices(i int) (ballotChoices, int32) {
 	if len(a.steps) == 0 {
 		return firstChoices, intcodec.FirstStep
@@ -133,16 +134,18 @@ func checkBallots(scalars []int64, n int) error {
 	return nil
 }
 
-// ballotOf returns the elements of scalars that hold the vote on the i-th vector's quantisation
-// step size. The scalars end with n such votes.
+// ballotOf returns the vote on the quantisation step size of vector i. The `scalars` slice ends
+// with n votes, one for each vector.
 func ballotOf(scalars []int64, i, n int) []int64 {
 	return scalars[len(scalars)-(n-i)*ballotLen:][:ballotLen]
 }
 
-// NextSteps returns the adaptive codec's quantisation step sizes for the round after the given
-// training round. It takes the median of the nodes' votes, which are part of the sum. Call it on
-// the algorithm that At returned for the given round, with the sum that Combine accepted. If the
-// round's updates contain no votes, as with masked updates, the step sizes stay unchanged.
+// NextSteps returns the adaptive codec's quantisation step sizes for the next round. Each step size
+// is the median of the nodes' votes, which are included in `sum`. The step sizes stay unchanged if
+// the updates contain no votes, as with masked updates.
+//
+// The receiver must be the result of [Algorithm.At] for the given round, and `sum` must have been
+// accepted by Combine.
 func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 	n := a.ShapeIn(round).Ballots
 	if n == 0 {
@@ -160,19 +163,20 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 		next[i] = max(min(from+(choice-c.stay)*c.spacing, a.maxStep()), intcodec.FinestStep)
 		moved = moved || choice != c.stay
 	}
-	// If the nodes voted for no change, return the existing slice. After a first round in which all
-	// updates were zero, that slice is still empty, so the next round again offers the first
-	// round's wide range of step sizes.
+	// The nodes voted for no change, so keep a.steps. That slice is still empty if all updates of
+	// the first round were zero. In that case, the next round offers the same wide range of step
+	// sizes as the first.
 	if !moved {
 		return a.steps
 	}
 	return next
 }
 
-// medianChoice returns the median of the nodes' votes on the next quantisation step size, given the
-// number of votes for each option. If the two middle votes differ, it picks the option between them
-// that changes the step size the least. The last parameter is the option that means no change.
-// Changing the step size therefore requires more than half of the nodes.
+// medianChoice returns the median of the nodes' votes on the next quantisation step size. `votes`
+// holds the number of votes for each option, and `stay` is the option that means no change.
+//
+// If the two middle votes differ, it picks the option in their range that is closest to `stay`. A
+// change therefore needs the votes of more than half of the nodes.
 func medianChoice(votes []int64, stay int32) int32 {
 	var all int64
 	for _, n := range votes {

@@ -19,8 +19,8 @@ func (a Architecture) familyLayer() LayerSpec {
 }
 
 // withTrees replaces the architecture name "trees" and its settings with an explicit layer that
-// fits the schema. It returns any other architecture unchanged. It does the same if the tree
-// settings are invalid, and checkTrees then reports the error.
+// fits the schema. It returns the architecture unchanged if it has another name or invalid tree
+// settings. checkTrees reports invalid settings later.
 func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	if a.Name != TreesName || a.Layers != nil || a.Hidden != nil || s == nil || s.Bins() == nil ||
 		families.CheckTrees(a.familyLayer()) != nil {
@@ -32,9 +32,9 @@ func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	return a
 }
 
-// checkTrees reports why withTrees could not convert the architecture to a layer. A successful
-// conversion clears the name "trees" and all tree settings, so it is an error if any of them
-// remains.
+// checkTrees returns an error if the architecture still has the name "trees" or any tree setting.
+// withTrees clears these when it converts them to a layer, so their presence means that the
+// conversion failed. The error explains why.
 func (a Architecture) checkTrees() error {
 	switch {
 	case a.Name != TreesName && (a.Trees != 0 || a.Depth != 0 || a.Bins != 0 || a.Rate != 0):

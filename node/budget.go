@@ -51,8 +51,9 @@ type Claim struct {
 	From string `json:"from,omitempty"`
 }
 
-// OpenBudget opens the privacy ledger of a node that is not running, and attaches it to tables so
-// that backups and restores include it. New does this automatically.
+// OpenBudget opens the privacy ledger of a node that is not running. It attaches the ledger to the
+// given tables, so that backups and restores include it. A node that is created with [New] does
+// this automatically.
 func OpenBudget(
 	cfg Config, dataKey *seal.Box, tables *store.Tables, now func() time.Time,
 ) (*Budget, error) {

@@ -17,16 +17,15 @@ type Leaving struct {
 // Left is the record that a node has left its federation.
 type Left = erasure.Note
 
-// Leave permanently withdraws the node from its federation, whether or not the node is running. Run
-// then returns, and the node cannot be started again. Afterwards, call Close and then
+// Leave permanently withdraws the node from its federation, whether or not the node is running. It
+// makes [Node.Run] return, and the node cannot be started again. Afterwards, call Close and then
 // FinishLeaving. If Leave fails, it can be retried.
 func (n *Node) Leave(ctx context.Context, how Leaving) error {
 	if err := n.budget.succession.CheckKeep(); how.KeepRows && err != nil {
 		return err
 	}
 	quit := n.quit.Load()
-	// A node that is not running may have an outdated list of coordinators, so look up the current
-	// ones first.
+	// If the node is not running, its list of coordinators may be outdated. Refresh the list first.
 	if quit == nil {
 		n.member.Discover(ctx, n.client.Addresses())
 	}

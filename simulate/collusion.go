@@ -29,7 +29,7 @@ type collusion struct {
 	// not saved with the updates, so after a resume the attack waits until a node trains and
 	// supplies them.
 	hasSteps bool
-	err      error // why the attack failed; does not change after the channel done is closed
+	err      error // why the attack failed; does not change once `done` is closed
 }
 
 // newCollusion returns the shared state through which a round's Byzantine nodes see the other
@@ -67,8 +67,8 @@ func (c *collusion) restore(kept *updateStore) {
 	}
 }
 
-// add records a copy of a node's update. For a Byzantine node, it returns a function that waits for
-// the forged update.
+// add records a copy of a node's update. If the node is Byzantine, add returns a function that
+// waits for the attack to run and then returns the node's forged update.
 func (c *collusion) add(
 	node string, u *fedavg.Update, steps []int32,
 ) (forge func(ctx context.Context) (*fedavg.Update, error)) {
@@ -82,10 +82,9 @@ func (c *collusion) add(
 		c.finish(err)
 	case c.computed[node] == nil:
 		c.record(node, u.Clone())
-	// The run was resumed, and this node's update was already loaded from disk. If the quantisation
-	// step sizes were unknown until this call, the attack has not run yet and may be able to run
-	// now. Otherwise nothing is recorded, because the attack may already have modified the loaded
-	// update.
+	// The run was resumed, and this node's update was already loaded from disk. The attack was
+	// waiting for the quantisation step sizes, which this call has just supplied. Record the loaded
+	// update again, so that the attack runs if all updates are present.
 	case waited:
 		c.record(node, c.computed[node])
 	}

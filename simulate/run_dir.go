@@ -14,12 +14,12 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// runDir describes where a run with the System fidelity stores its coordinators, its nodes, and the
-// other state needed to resume it.
+// runDir describes where an experiment with real nodes (fidelity: system) stores its files. These
+// are the directories of the coordinators and nodes, and the state needed to resume the run.
 type runDir struct {
 	federation string // directory of coordinators and nodes
-	// testbed is the directory that stores the updates that nodes have computed, and a log of those
-	// they have sent. It is empty if the run cannot be resumed.
+	// testbed is the directory that stores the updates that nodes have computed. It also holds a
+	// log of which updates were sent. The path is "" if the run cannot be resumed.
 	testbed string
 	// run is a hash of the experiment and its seed. It is empty if the run cannot be resumed.
 	run     string

@@ -113,7 +113,8 @@ func (t *trial) check() error {
 	return t.exp.check()
 }
 
-// load reads the data set, unless the experiment or its trainer supplies the data.
+// load reads the data set. It reads nothing if the data is already in memory, or if an external
+// trainer supplies its own data.
 func (t *trial) load() (err error) {
 	if t.data != nil {
 		return t.data.Check()
@@ -251,7 +252,7 @@ const jobName = "experiment"
 type participant struct {
 	name   string
 	node   int
-	epochs int  // number of local epochs; 0 means all
+	epochs int  // number of local epochs; 0 means the configured number
 	lost   bool // true if the node trains, but secure aggregation excludes its update from the sum
 }
 

@@ -29,20 +29,20 @@ type Backers struct {
 	// absence, in Unix milliseconds. An absence starts with the first run that the node misses. The
 	// value is 0 if the node is not absent.
 	Nodes map[string]int64 `json:",omitempty"`
-	// Count is the largest number of backers (the nodes in Nodes) that had validation rows in any
-	// one run. The log records only how many nodes had such rows, not which ones.
+	// Count is the largest number of evaluating nodes that had validation rows in a single run.
+	// Only a count is kept, because the log does not record which nodes had such rows.
 	Count int64 `json:",omitempty"`
-	// Short is the time, in Unix milliseconds, at which runs first went unreleased because too few
-	// backers had evaluated them (see RunHeld). It is 0 if enough backers evaluated the last run.
+	// Short is the time since which too few nodes have evaluated the job's runs to allow a release
+	// (see RunHeld), in Unix milliseconds. It is 0 if enough nodes evaluated the last run.
 	Short int64 `json:",omitempty"`
-	// Judged is the time at which the last run was evaluated, in Unix milliseconds. If the next run
-	// comes much later, nodes should not be considered absent for the whole gap. The times in Nodes
-	// and Short are then moved forward.
+	// Judged is the time at which the last run was evaluated, in Unix milliseconds. It is used to
+	// detect a long gap between runs. Only part of such a gap counts as a node's absence (see
+	// maxAbsenceStep).
 	Judged int64 `json:",omitempty"`
 }
 
-// DefaultSeen is how long after its last contact a node counts as recently seen, unless a job
-// overrides it.
+// DefaultSeen is the default time for which a node counts as recently seen after its last contact.
+// A job can override it.
 const DefaultSeen = 24 * time.Hour
 
 // absenceTimeout returns how long a node may miss a job's runs before its evaluation is no longer
@@ -53,10 +53,10 @@ func absenceTimeout(spec *choirv1.JobSpec) int64 {
 	return max(14*seen, 3*int64(spec.EveryMs))
 }
 
-// maxAbsenceStep returns how much of the time between two evaluated runs may count towards a node's
-// absenceTimeout, in milliseconds. The limit ensures that a node misses at least four runs before
-// it is removed from the model's [Backers]. Without it, one long gap could remove the node, for
-// example if the job was on hold or the leader's clock jumped.
+// maxAbsenceStep returns the most time that one gap between runs can add to a node's absence, in
+// milliseconds. With this limit, a node must miss at least four runs before it reaches
+// absenceTimeout and is removed from the model's [Backers]. Otherwise a single long gap could
+// remove it, for example if the job was on hold or the leader's clock jumped.
 func maxAbsenceStep(spec *choirv1.JobSpec) int64 { return (absenceTimeout(spec) + 2) / 3 }
 
 // backers returns a copy of a model's [Backers], the nodes that have evaluated its releases, as of
@@ -64,8 +64,8 @@ func maxAbsenceStep(spec *choirv1.JobSpec) int64 { return (absenceTimeout(spec) 
 // second result is the number of revoked nodes that were omitted.
 //
 // Members of the job's fixed sets are never omitted for being absent. One absent member prevents
-// its whole set from reporting, so the other members would look absent too. This lasts until an
-// operator regroups the job.
+// its whole set from reporting, so the other members would wrongly look absent too. They stay in
+// the result until an operator regroups the job.
 func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, left int64) {
 	b, known := s.Backers[spec.Model]
 	if !known {
@@ -153,12 +153,12 @@ func (s *State) quorum(b Backers, spec *choirv1.JobSpec, there map[string]bool) 
 }
 
 // evaluators returns the nodes that are credited with evaluating a job's run, and an estimate of
-// how many of them had validation rows. The measured argument is the number of actual participants
-// that had such rows.
+// how many of them had validation rows. `measured` is the number of nodes that did take part and
+// had such rows.
 //
-// A round may invite only a sample of the available nodes. If it receives at least half of the
-// updates that it aimed for, the nodes that were not sampled are credited too. In a masked job, a
-// member of a fixed set is credited only together with the rest of its set.
+// A round may invite only a sample of the available nodes. If the round reaches at least half of
+// its goal, the uninvited nodes are credited too. In a masked job, a member of a fixed set is
+// credited only together with the rest of its set.
 func (j *Job) evaluators(
 	spec *choirv1.JobSpec, measured int64,
 ) (nodes map[string]bool, count int64) {
@@ -229,11 +229,12 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 	}
 }
 
-// recordEvaluators checks that enough of the nodes that evaluated a model's earlier releases (its
-// [Backers]) have also evaluated the job's new model. If too few have, it returns the reason for
-// not releasing the model. Otherwise it adds the run's evaluators to the Backers and returns nil.
-// In both cases, it records which backers were absent. The measured argument is the number of nodes
-// that had validation rows.
+// recordEvaluators checks that enough backers have evaluated the job's new model. Backers are the
+// nodes that evaluated earlier releases (see [Backers]). If too few have, it returns the reason for
+// not releasing the model. Otherwise it adds the run's evaluators to the backers and returns nil.
+// In both cases, it records which backers were absent.
+//
+// `measured` is the number of nodes that had validation rows.
 func (t *transition) recordEvaluators(
 	j *Job, spec *choirv1.JobSpec, now, measured int64,
 ) *reasons.Reason {
@@ -246,8 +247,10 @@ func (t *transition) recordEvaluators(
 		b = Backers{}
 	}
 	q := t.quorum(b, spec, evaluators)
-	// Every remaining backer has evaluated this run. b.Count may still include nodes that have
-	// since been revoked or no longer have validation rows, so lower it where justified.
+	// All the required nodes (backers) have evaluated this run. b.Count may still be too high,
+	// because nodes may have been revoked or lost their validation rows. Subtract the revoked
+	// nodes. If releases have been blocked for the whole absence timeout, lower b.Count to this
+	// run's count.
 	if len(q.missing) == 0 && count > 0 {
 		if b.Short > 0 && now-b.Short >= absenceTimeout(spec) {
 			left = b.Count
@@ -279,10 +282,10 @@ func (t *transition) recordEvaluators(
 	return notReleased(reasons.New(reasons.TooFewBackers, q.present, q.total, j.quorumFix(spec, q)))
 }
 
-// ignoresEarlierEvaluators reports whether a recurring job is exempt from the rule that half of the
-// model's earlier evaluators (see [Backers]) must evaluate a new release. The job is exempt if no
-// release is served. It is also exempt if it was submitted to replace a release with which it
-// cannot be compared.
+// ignoresEarlierEvaluators reports whether a recurring job may release a model without the usual
+// quorum. Normally, half of the nodes that evaluated earlier releases must evaluate the new one
+// (see [Backers]). The job is exempt if no release is served, or if the job was submitted to
+// replace a release that it cannot compare with its own model.
 func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	if spec.EveryMs == 0 || !j.Served.IsZero() {
 		return false
@@ -292,17 +295,17 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	return !ok || r.Recalled > 0 || !compared
 }
 
-// WhyTooFew applies to a job whose last run was not released because too few nodes evaluated it
-// (see [RunHeld]). If too few nodes are still online, another run would be wasted work. WhyTooFew
-// then returns an explanation, and the leader skips the run. It returns "" if the run should take
-// place.
+// WhyTooFew explains why the leader should skip a job's next run, or returns "" if the run should
+// take place. A run is skipped if too few nodes evaluated the last run (see [RunHeld]) and there
+// are still too few online.
 //
-// A missing node stops being required after a timeout, but absences are recorded only at the end of
-// a run. A run therefore takes place despite too few nodes in two cases:
+// A missing node stops being required after a timeout. Absences are recorded only at the end of a
+// run, so some runs must take place even with too few nodes. There are two such cases:
 //
-//   - The job's interval (every_ms) has passed, and the absence of one of the model's [Backers] has
+//   - The job's interval (every_ms) has passed since the last run, and a missing node's absence has
 //     not been recorded yet.
-//   - maxAbsenceStep has passed, and one of the missing nodes is subject to the timeout.
+//   - maxAbsenceStep has passed since the last run, and a missing node can time out because it is
+//     in no fixed set.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""

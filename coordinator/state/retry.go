@@ -22,8 +22,9 @@ import (
 const (
 	RunReleased = "released"
 	RunLost     = "lost" // the model was evaluated and was not good enough
-	// RunOvertaken means that the model was not released, whatever its metrics. Either a person
-	// changed the served release during the run, or a person must first decide on that release.
+	// RunOvertaken means that the model was not released, regardless of its metrics. Either a
+	// person changed which release is served during the run, or the served release is awaiting a
+	// person's decision.
 	RunOvertaken = "overtaken"
 	// RunHeld means that the model was not released because too few nodes evaluated it, compared
 	// with the nodes that evaluated earlier releases.
@@ -35,9 +36,9 @@ const (
 // 4.
 type Ending struct {
 	Outcome string `json:",omitempty"`
-	// Time is the leader's clock when the run ended. Owed is the time at which the next successful
-	// run is due. Owed stays unchanged if a run ends as RunHeld or RunFailed, so it shows how long
-	// the job has been overdue. Both are in Unix milliseconds.
+	// Time is the time at which the run ended, according to the leader's clock. Owed is the time at
+	// which the next successful run is due. Both are in Unix milliseconds. A run that ends as
+	// RunHeld or RunFailed does not advance Owed, so Owed shows how long the job has been overdue.
 	Time, Owed int64 `json:",omitempty"`
 
 	// Failed is the number of consecutive runs that ended as RunFailed. Held is the same count for
@@ -52,8 +53,8 @@ type Ending struct {
 // maxFirstRetryDelay is the maximum delay before the first retry.
 const maxFirstRetryDelay = time.Minute
 
-// retryDelay returns how long a job waits before a retry, in milliseconds. The runs argument is the
-// number of consecutive runs that ended as RunFailed or RunHeld.
+// retryDelay returns how long a job waits before a retry, in milliseconds. `runs` is the number of
+// consecutive runs that ended as RunFailed or RunHeld.
 func retryDelay(spec *choirv1.JobSpec, runs uint32) int64 {
 	every := int64(spec.EveryMs)
 	return min(min(maxFirstRetryDelay.Milliseconds(), every/8)<<min(runs-1, 30), every)
@@ -77,9 +78,8 @@ func (t *transition) finishRun(
 	j.retryAt(now+retryDelay(spec, j.Ending.Held), j.Runs.Due)
 }
 
-// retryAt schedules a job's retry for the time in the at argument. If the unsuccessful run was a
-// trial, the due argument is the time of the next regular run, and the job waits at least until
-// then. Otherwise due is 0.
+// retryAt schedules a job's retry for the later of the times `at` and `due`. If the unsuccessful
+// run was a trial, `due` is the time of the next regular run. Otherwise it is 0.
 func (j *Job) retryAt(at, due int64) {
 	j.Wakes = max(at, due)
 	if due > j.Ending.Time {
@@ -92,9 +92,8 @@ func (e Ending) overdueSince(now int64) int64 { return min(cmp.Or(e.Owed, now), 
 // fail marks a job as failed. For a recurring job, it normally ends only the current run and
 // schedules a retry.
 //
-// The now argument is the leader's clock in Unix milliseconds. If it is 0, even a recurring job
-// ends. Callers pass 0 for a permanent failure, and commands from older versions of choir have no
-// time.
+// `now` is the leader's time in Unix milliseconds. If it is 0, even a recurring job ends. It is 0
+// for a permanent failure, and for commands from older versions of choir, which have no timestamp.
 func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reasons.Reason) {
 	if now <= 0 || spec.EveryMs == 0 {
 		t.end(j, JobFailed, reason)
@@ -103,16 +102,15 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 	e := &j.Ending
 	e.Failed, e.Time, e.Owed = e.Failed+1, now, e.overdueSince(now)
 	pause := retryDelay(spec, e.Failed)
-	// Wakes is 0 if a run was in progress. Otherwise the job was idle and its next run failed to
-	// start, so there is no interrupted run to record.
+	// j.Wakes, the time of the next run, is 0 while a run is in progress. If it is not 0, the job
+	// failed before its run started, so there is no interrupted run to record.
 	if j.Wakes == 0 {
 		e.Outcome, e.Held, e.Interrupted = RunFailed, 0, true
 		t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionFail,
 			Spec: sha256.Sum256(j.Spec)})
 		// A private job's budget covers only one run per interval (every_ms). Within that interval,
-		// the job may resume the failed run but must not start a new one. If the nodes share the
-		// task of adding noise (a.Shared), every attempt spends budget, so the job may not even
-		// resume.
+		// the job may resume the failed run but must not start a new one. With distributed noise
+		// (a.Shared), even resuming is not allowed, because every attempt spends budget.
 		if a := t.Ledger.Accounts[j.Name]; a != nil {
 			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.hasOnlyVoidRounds(spec)
 			if !e.Resumes {
@@ -121,8 +119,8 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		}
 	}
 	due := j.Runs.Due
-	// The job failed while it was starting a trial. Wakes still holds the time of the next regular
-	// run, so keep that time.
+	// The job failed while it was starting a trial run. j.Wakes still holds the time of the next
+	// regular run, so keep that time.
 	if j.Runs.MayTry {
 		due = j.Wakes
 	}
@@ -149,10 +147,9 @@ func (t *transition) resumeRun(j *Job) {
 // dropFailedRun prepares a job for a new run after a failed one. It lowers spec.Rounds to remove
 // the rounds that the failed run did not reach.
 //
-// If the failed run abandoned a round, the new run starts at the next round number. Nodes may
-// already have sent updates for a different model under the abandoned number. Round 0 is the
-// exception, because it collects the statistics that all later rounds need. It is attempted again
-// unless it is void.
+// The new run does not reuse the number of an abandoned round, because nodes may already have sent
+// updates for a different model under that number. Round 0 is the exception, because it collects
+// the statistics that all later rounds need. Round 0 is attempted again unless it is void.
 func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	if !j.Ending.Interrupted {
 		return

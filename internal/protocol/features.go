@@ -3,11 +3,11 @@ package protocol
 // Features of version 2.
 const (
 	// Jobs
-	NodeRequirements Feature = V2 // jobs set a minimum node version and a number of nodes to wait for
+	NodeRequirements Feature = V2 // jobs can require a minimum node version and node count
 	// OpaqueSpecs means that a job's schema and layers are validated when the job is submitted, and
 	// no longer when a coordinator applies the Raft log.
 	OpaqueSpecs Feature = V2
-	// ContinueFailed lets a failed job continue with the number of rounds that it had planned.
+	// ContinueFailed lets a failed job be continued without adding rounds to those it had planned.
 	ContinueFailed Feature = V2
 	EarlyStopping  Feature = V2 // early stopping, and releasing the best round's model
 	RecurringJobs  Feature = V2 // jobs retrain periodically
@@ -117,8 +117,8 @@ const (
 	// RosterChain lets nodes learn of changes to the coordinators through a chain of signed
 	// rosters.
 	RosterChain Feature = V3
-	// RestoredRollbacks applies after a restore from backup, when nodes may still serve a release
-	// that the coordinators have lost. It allows a rollback that replaces that release.
+	// RestoredRollbacks allows rolling back from a release that the coordinators no longer have.
+	// Nodes may still serve such a release after the coordinators are restored from a backup.
 	RestoredRollbacks Feature = V3
 	// NodeReports makes a node report its choir version and the releases that it serves when it
 	// polls for tasks.

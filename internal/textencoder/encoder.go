@@ -56,7 +56,8 @@ type encoderConfig struct {
 	SkipPrompt bool          `json:"skip_prompt,omitempty"`
 	Lower      bool          `json:"lower,omitempty"` // whether texts are lower-cased first
 	Tokeniser  tokens.Config `json:"tokeniser"`
-	Bert       *bertSettings `json:"bert,omitempty"` // overrides settings in Tokeniser; may be nil
+	// overrides parts of the Tokeniser field; may be nil
+	Bert *bertSettings `json:"bert,omitempty"`
 }
 
 // Precision is the numeric type of an encoder's weights.
@@ -72,10 +73,10 @@ const (
 // white-space settings (tokens.Spaces).
 const maxVersion = 2
 
-// minVersion returns the oldest file format version that can describe the encoder. If the encoder
-// uses settings that were added in version 2, the file must declare version 2. Otherwise older
-// versions of choir would ignore those settings and misread the file. All other encoders stay at
-// version 1, so that the digests of their files do not change.
+// minVersion returns the oldest file format version that can describe the encoder. It returns 2 if
+// the encoder uses settings that were added in version 2, because older versions of choir would
+// misread such a file. It returns 1 for all other encoders, so that the digests of their files do
+// not change.
 func (d *encoderConfig) minVersion() int {
 	if d.Tokeniser.Spaces != (tokens.Spaces{}) {
 		return 2
@@ -195,8 +196,7 @@ func (e *Encoder) Round(text string) (_ textvalue.Rounded, cut bool) {
 	return textvalue.Round(vector), cut || textvalue.IsFull(text)
 }
 
-// pool combines the vectors of all tokens (the states argument) into one vector, using the
-// encoder's pooling mode.
+// pool combines the token vectors in `states` into one vector, using the encoder's pooling mode.
 func (e *Encoder) pool(states, vector []float32) {
 	n := len(states) / e.Dim
 	from := min(e.skipped, n-1)

@@ -67,14 +67,16 @@ var (
 	ErrThousands    = validate.ErrThousands    // ambiguous decimal or thousands separator
 	ErrEncoding     = validate.ErrEncoding     // not UTF-8, and no encoding was detected
 	ErrOtherFile    = validate.ErrOtherFile    // the file is not text, or has no rows
-	// ErrStrict means that a row is rejected only because the schema does not have Grow set.
+	// ErrStrict means that a row is rejected only because the schema may not be extended
+	// (Schema.Grow is false).
 	ErrStrict = growth.ErrStrict
 )
 
 // Options holds a data file's format options as they appear in configuration files and flags.
 type Options dialects.Options
 
-// How converts the options to a Format and a CSV. The error names the first invalid option.
+// How parses the options into a file format and reader settings (type [CSV]). The error names the
+// first invalid option.
 func (o Options) How() (Format, CSV, error) {
 	format, how, err := readers.Configure(dialects.Options(o))
 	return Format(format), how, err

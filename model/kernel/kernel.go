@@ -77,7 +77,8 @@ type path struct {
 	maxPool   func(dst, src []float32, p Pool)
 	routePool func(dst, grad, src, top []float32, p Pool, add bool)
 
-	// These kernels are optional. If one is nil, it is emulated with the path's other kernels.
+	// These kernels are optional. If one is nil, it is emulated with other kernels of the same
+	// implementation.
 	depthwise   func(dst, src, weights, bias []float32, t Taps, low, high float32)
 	winograd    func(dst, src Grid, rows, outputs, n int)
 	softmaxRows func(x []float32, width int)
@@ -119,8 +120,9 @@ type path struct {
 // active is the kernel implementation that this process uses. Only tests change it.
 var active, errPath = choosePath(os.Getenv("CHOIR_KERNEL"), available())
 
-// choosePath returns the path with the given name, or the fastest (last) path if name is empty. If
-// the named path is not available, it returns the fastest path and an error.
+// choosePath returns the kernel implementation (path) with the given name. If the name is empty, it
+// returns the fastest one, which is the last in `paths`. If the name is not in the list, it returns
+// the fastest one and an error.
 func choosePath(name string, paths []*path) (*path, error) {
 	fastest := paths[len(paths)-1]
 	if name == "" {

@@ -22,9 +22,9 @@ type Windows struct {
 // strip is an assembly kernel that multiplies a sparse matrix by a fixed number of columns of the
 // dense matrix b, and adds the result to dst. It keeps the sums for one row in registers.
 //
-// The list argument encodes the sparse matrix as a sequence of pairs. Each row starts with the pair
-// (offset in dst, number of non-zero values). One pair (offset in b, value) follows for each
-// non-zero value. Offsets and counts are integers stored as float32 bit patterns.
+// `list` encodes the sparse matrix as a sequence of pairs. Each row starts with the pair (offset in
+// dst, number of non-zero values). One pair (offset in b, value) follows for each non-zero value.
+// Offsets and counts are integers stored as float32 bit patterns.
 type strip struct {
 	columns int
 	add     func(dst, b, list *float32, rows int)
@@ -34,8 +34,8 @@ type strip struct {
 // need.
 func SparseScratch(windows, filters int) int { return 2 * (windows + 1) * (filters + 1) }
 
-// SparseBlock reports whether SparseToWindows and SparseFromWindows have a fast implementation if
-// Windows.Block is n.
+// SparseBlock reports whether SparseToWindows and SparseFromWindows have a fast implementation for
+// windows whose blocks hold n values (see Windows.Block).
 func SparseBlock(n int) bool { return len(active.strips) > 0 && n >= 64 && n%active.width == 0 }
 
 // MostlyZero reports whether x has enough zeros for the sparse products to be faster than the dense

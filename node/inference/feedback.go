@@ -19,7 +19,7 @@ import (
 // Feedback is the true outcome of a prediction. The server stores it, with the prediction's inputs,
 // as a new row in the table.
 type Feedback struct {
-	PredictionID string `json:"prediction_id"` // from the prediction's response
+	PredictionID string `json:"prediction_id"` // the id that was returned with the prediction
 	// Outcome is the value of the label: a boolean, 0 or 1, or text such as "yes". For a prediction
 	// of several rows it is an array, with null for outcomes that are not known yet. For a
 	// recommender, the outcome of one row may be an array of items.

@@ -19,7 +19,7 @@ func (s *Server) Recall(o *audit.Order) (wasInUse bool) {
 	if m == nil {
 		return false
 	}
-	id, _ := hex.DecodeString(m.digest) // cannot fail; Swap hex-encoded the digest
+	id, _ := hex.DecodeString(m.digest) // cannot fail; Server.Swap stored valid hex
 	if !o.Recalls(o.Model, m.version, [32]byte(id)) {
 		return false
 	}

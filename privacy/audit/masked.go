@@ -25,8 +25,9 @@ type maskedAttempt struct {
 	groups []groupHistory
 	places map[string]memberIndex // position of each member, by node name
 
-	// inSets is true if the attempt sums evaluations and statistics over fixed sets of nodes. whole
-	// is true if each group is exactly one fixed set, which is always the case for tree models.
+	// `inSets` is true if the attempt sums evaluations and statistics over fixed sets of nodes.
+	// `whole` is true if each masking group is exactly one fixed set, as it always is for tree
+	// models.
 	inSets, whole bool
 	// evaluated is true if the round's result includes the evaluations of at least one fixed set.
 	evaluated bool
@@ -75,7 +76,7 @@ func (j *jobHistory) viable(g *groupHistory) bool {
 }
 
 // findMaskedAttempt is like findAttempt, but also checks that the attempt uses secure aggregation
-// and that s is its last completed step.
+// and has just completed step `s`.
 func (h *history) findMaskedAttempt(
 	what Record, job string, round uint64, attempt uint32, p phase, s step,
 ) (*jobHistory, *attemptHistory, error) {
@@ -91,8 +92,8 @@ func (h *history) findMaskedAttempt(
 	return j, a, a.checkStep(what, s)
 }
 
-// checkStep rejects a record that is out of order in a masked attempt. The attempt's last completed
-// step of secure aggregation must be s. Records of unmasked attempts always pass.
+// checkStep rejects a record that is out of order in a masked attempt. `s` is the step of secure
+// aggregation that the attempt must have just completed. Records of unmasked attempts always pass.
 func (a *attemptHistory) checkStep(what Record, s step) error {
 	if a.masks == nil || a.masks.step == s {
 		return nil
@@ -296,10 +297,12 @@ func (h *history) void(r *RoundVoid) error {
 	return nil
 }
 
-// mayRepeat reports whether a later run may compute the sum of a void round again. That is allowed
-// only in a recurring job without differential privacy, and is safe only if the sum was over fixed
-// sets of nodes. If a restore lost the round's records (RoundVoid.Skipped), the log does not show
-// whether fixed sets were used. mayRepeat then leaves that check to the nodes.
+// mayRepeat reports whether a later run may compute the sum of a void round again. The job must be
+// recurring and must not use differential privacy. The sum must also have been over fixed sets of
+// nodes.
+//
+// That last condition cannot be checked if the round's records were lost in a restore from backup
+// (RoundVoid.Skipped). The nodes must then check it themselves.
 func (j *jobHistory) mayRepeat(r *RoundVoid) bool {
 	m := j.last.masks
 	return j.mayRecur() && !j.terms.Protects() && (r.Skipped || m.inSets && m.whole)

@@ -17,14 +17,16 @@ const MostTrials = 2
 // run and the previous one use that default.
 type RunPlanned struct {
 	Job string
-	// Began is the number just before that of the run's first training round. If the run starts
-	// from scratch (Anew), its statistics round has this number. 0 means that training continues
-	// after the job's last round. All other fields except Job are then zero.
+	// Began is the number of the run's first training round, minus 1. If the run starts from
+	// scratch (Anew), Began is also the number of the round that collects statistics.
+	//
+	// If Began is 0, training continues after the job's last round, and all fields except Job are
+	// zero.
 	Began        uint64
 	Train, Judge Window
 	Anew         bool // true if the run starts from scratch, with new statistics and a new model
-	// Start is the digest of the model whose weights initialise a run from scratch. It is zero if
-	// the weights are random.
+	// Start is the digest of the model that supplies the initial weights if the run starts from
+	// scratch. It is zero if the initial weights are random.
 	Start [32]byte
 	Trial bool // true if the run is a trial, which directly follows another run
 	// Margin is the amount by which the run's model must outperform the served model, in tenths of
@@ -33,12 +35,12 @@ type RunPlanned struct {
 	Why    string
 }
 
-// Window selects each node's newest rows. Of the rows that a node had at the time in the At field,
-// it selects the fraction given by the Newest field. It also selects all rows that arrived later.
-// The zero value selects all rows.
+// Window selects each node's newest rows. It includes a fraction (`Newest`) of the rows that the
+// node had at a given time (`At`), and all rows that arrived later. The zero value selects all
+// rows.
 type Window struct {
 	At     int64  // in Unix milliseconds
-	Newest uint32 // the fraction, in millionths
+	Newest uint32 // fraction of the rows to select, in millionths
 }
 
 // Kind returns KindRunPlanned.

@@ -20,7 +20,7 @@ type lossDistribution struct {
 	mass           []float64
 	tilt, logScale float64
 	slack          float64 // upper bound on the total mass lost to round-off and trimming
-	steps          float64 // number of noised steps whose total loss this describes
+	steps          float64 // number of noised steps that the distribution covers
 }
 
 func (d lossDistribution) loss(i int) float64 { return d.first + float64(i)*d.grid }

@@ -17,8 +17,8 @@ import (
 // the whole set, and a partial sum can never be unmasked.
 
 // SetView returns the View that the members of a fixed set use to mask the values that are summed
-// only within that set (see Node.MaskInSet). The View lists the members of the set where a group's
-// View lists the sharers.
+// only within that set (see Node.MaskInSet). A group's View lists the group's sharers. This View
+// lists the set's members instead.
 func (g *Group) SetView(set Set, l Layout) (*View, error) {
 	if !set.within(g.all()) || set.Len() < MinGroup {
 		return nil, fmt.Errorf("the fixed set of %d nodes is too small or contains nodes outside "+

@@ -29,7 +29,7 @@ import (
 
 // DemoConfig configures the demo.
 type DemoConfig struct {
-	Name         string // name of a demo in Descriptions; empty means purchase
+	Name         string // name of a demo in Descriptions; the default is "purchase"
 	Dir          string // directory for all of the demo's files
 	Report       string // path of the HTML report
 	Coordinators int
@@ -53,8 +53,9 @@ type DemoProgress struct {
 	// AUC is the AUC of the most recently evaluated model. It lags behind training, because each
 	// round evaluates the model that it starts from.
 	AUC float64
-	// After is the number of training rounds behind the model that AUC and Best describe. It is 0
-	// if that model is untrained, or if no model has been evaluated yet.
+	// After is the number of rounds for which the evaluated model was trained. The AUC and Best
+	// fields describe that model. After is 0 if the model is untrained, or if no model has been
+	// evaluated yet.
 	After uint64
 	Best  Figure // primary metric of the evaluated model, such as the AUC
 }
@@ -192,7 +193,7 @@ func (d *demo) observe(name string) node.Observer {
 		Released: func(string, uint64, string) {
 			select {
 			case d.adopted <- name:
-			default: // Do not block. A full channel already names enough nodes that serve the release.
+			default: // Do not block. If the channel is full, enough nodes have been reported.
 			}
 		},
 	}

@@ -12,8 +12,8 @@ import (
 	"choir.example/simulate"
 )
 
-// Figure is a chart. File is its file name without extension, and SVG is markup that can be
-// embedded in a page. The field Of holds a caption, for a chart that has no title.
+// Figure is a chart. `File` is its file name without extension. `SVG` is markup that can be
+// embedded in a page. `Of` is a caption, for a chart that has no title.
 type Figure struct{ File, SVG, Of string }
 
 // panel is one chart of learning curves. It has a curve for each of its setups (combinations of
@@ -169,8 +169,8 @@ func (p panel) trafficUnit() (unit float64, word string, known bool) {
 		}
 		total = max(total, s.cumulativeBytes([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
 	}
-	// Choose the unit for a tenth of the total, so that the axis shows 5000 MB, for example, rather
-	// than 5 GB.
+	// Base the unit on a tenth of the total. The axis then shows 5000 MB rather than 5 GB, for
+	// example.
 	unit, word = format.ByteUnit(total / 10)
 	return unit, word, true
 }

@@ -230,7 +230,8 @@ func (t *gossipTransport) deliver(p *packetConn, name string, b []byte, timeout 
 	}
 }
 
-// open connects to a peer and sends the first byte, kind, which is gossipPackets or gossipStream.
+// open connects to a peer and sends one byte that identifies the kind of connection: gossipPackets
+// or gossipStream.
 func (t *gossipTransport) open(address string, kind byte, timeout time.Duration) (net.Conn, error) {
 	conn, err := t.wire.dialTLS(t.ctx, ProtoGossip, address, timeout)
 	if err != nil {

@@ -21,9 +21,9 @@ import (
 type aggregation interface {
 	// collect blocks until the round can be cut, that is, closed to further updates.
 	collect(ctx context.Context) error
-	// prepare fills in the command that closes the round to further updates (CutRound). If the
-	// nodes of a masked round have already sent their keys for the next round, it adds the next
-	// round's groups.
+	// prepare fills in the CutRound command, which closes the round to further updates. In a masked
+	// round, the nodes may already have sent their public keys for the next round. In that case,
+	// prepare also adds the next round's groups to the command.
 	prepare(ctx context.Context, c *choirv1.CutRound) error
 	// combine charges the privacy budget for a round that is closed to updates, and only then
 	// returns the sum of its updates.
@@ -69,7 +69,7 @@ func (a leaderAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 }
 
 // tooFewError returns the error that abandons an attempt with fewer nodes than the minimum cohort.
-// The have argument describes what was received, such as "2 of 5 updates".
+// `have` describes what was received, such as "2 of 5 updates".
 func (a leaderAttempt) tooFewError(ctx context.Context, have string) *abandonError {
 	why := reasons.New(reasons.TooFewUpdates, have, a.spec.MinimumCohort)
 	return &abandonError{reasons.Join(why,
@@ -137,15 +137,15 @@ type roundUpdates struct {
 	// steps holds the quantisation step sizes for the next round. They are derived from a masked
 	// round's sums if the job uses the adaptive codec.
 	steps []int32
-	// underflowPPM is the fraction of the summed update's values, in parts per million, that a too
-	// coarse quantisation grid rounded to zero.
+	// underflowPPM is the fraction of the summed update's values that were rounded to zero because
+	// the quantisation grid was too coarse. It is in parts per million.
 	underflowPPM uint32
 	// sets lists the fixed sets whose evaluations are included in sum.
 	sets []*choirv1.SetEvaluation
 }
 
-// merge adds up the committed batches of updates, once a round accepts no more updates. The own
-// argument holds the batch sums that this coordinator has cached in memory; merge modifies them.
+// merge adds up the committed batches of updates, once a round accepts no more updates. `own` holds
+// the batch sums that this coordinator has cached in memory. merge modifies those sums.
 func (rs *Rounds) merge(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round, own map[state.Digest]PartialSum,
 ) (*roundUpdates, error) {

@@ -148,10 +148,11 @@ func (k *Collector) propose(
 	return id, digest, errors.Join(err, unreadable)
 }
 
-// store stores a batch on a majority of the coordinators and returns its blob ID. On a retry, the
-// earlier argument is the ID from the previous try. If that blob is still on this disk, store sends
-// it again. Encrypting the batch a second time would produce different bytes and thus a different
-// ID, and the batch must keep its ID so that it is counted only once.
+// store stores a batch on a majority of the coordinators and returns its blob ID.
+//
+// A batch must keep its ID across retries, so that it is counted only once. Encrypting it again
+// would change the ID. A retry therefore passes the previous ID in `earlier`, and store resends
+// that blob if it is still on disk.
 func (k *Collector) store(
 	ctx context.Context, body batchBody, earlier state.Digest,
 ) (state.Digest, []string, error) {

@@ -52,8 +52,8 @@ func Shoppers() (s *schemas.Schema, rows []schemas.Row, regions []int, err error
 	return s, rows, regions, err
 }
 
-// shoppersRegions reads the Region column. The schema ignores this column, because it assigns rows
-// to nodes and is not a feature.
+// shoppersRegions reads the Region column, which is used to assign rows to nodes. The column is not
+// a feature, so the schema ignores it.
 func shoppersRegions(text []byte) ([]int, error) {
 	all, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	if err != nil {

@@ -19,8 +19,8 @@ func IsRaw(s *Schema) bool { return s.view.raw != "" }
 // applies to id columns, which are always encoded in the same way.
 func (s *Schema) isRaw(c *Column) bool { return IsRaw(s) && (c.Kind == Numeric || c.choices() > 0) }
 
-// rawFeatures copies the value of column i from each row k to x[k*width], without standardising it.
-// The value is at row[from]. A missing value is replaced by the result of MissingOf.
+// rawFeatures copies the values of column i to x, without standardising them. It reads
+// rows[k][from] and writes x[k*width]. A missing value is replaced by the result of MissingOf.
 func (t *Statistics) rawFeatures(i int, rows []Row, from int, x []float32, width int) {
 	missing := MissingOf(t, i)
 	for k, row := range rows {
@@ -91,8 +91,8 @@ func (t *Statistics) rawDraw(i int, rng *rand.Rand) float32 {
 	return float32(max(cs.drawChoice(c, rng), 0))
 }
 
-// TargetOf returns the label column as models use it. With raw inputs, the model predicts the
-// untransformed number, so LongTail is cleared.
+// TargetOf returns the label column as models use it. If the schema uses raw inputs, the model
+// predicts the label without a logarithmic transform. The result's LongTail field is then false.
 func TargetOf(s *Schema) *Column {
 	c := s.LabelColumn()
 	if !IsRaw(s) || !c.LongTail {
@@ -142,8 +142,8 @@ func Spreads(t *Statistics) (all []Spread) {
 	return all
 }
 
-// spread returns the Spread of a numeric column. For a skewed column, the standard deviation is
-// estimated on the side of the mean where the values spread further.
+// spread returns the mean and standard deviation of a numeric column. For a skewed column, it
+// estimates the standard deviation from the longer tail.
 func (cs *columnStats) spread(c *Column) Spread {
 	mean := float64(cs.unscaled(c, cs.mean))
 	deviation := max(float64(cs.unscaled(c, cs.mean+2*cs.std))-mean,

@@ -7,8 +7,8 @@ import (
 	"runtime/metrics"
 )
 
-// LargeBytes is the size from which memory, such as a copy of a model, is released explicitly
-// instead of waiting for the garbage collector.
+// LargeBytes is the size threshold for Release. After data of at least this size is used, such as a
+// copy of a model, memory is freed at once instead of at the next garbage collection.
 const LargeBytes = 16 << 20
 
 // Release returns unused memory to the operating system after large data has been processed. The

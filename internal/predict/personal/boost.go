@@ -22,7 +22,8 @@ const (
 	learningRate = .1
 	// minChildWeight is the smallest sum of second derivatives in a leaf.
 	minChildWeight = 1
-	// maxLeafValues bounds a tree's size, so labels with many classes get shallower trees.
+	// maxLeafValues limits the total number of values in a tree's leaves. A leaf has one value per
+	// model output, so a label with many classes gets shallower trees.
 	maxLeafValues = 2048
 	// maxColumns limits the number of columns that a tree may split on. A tree needs one histogram
 	// for each pair of a column and a raw model output (margin), and maxHistograms limits the
@@ -108,9 +109,9 @@ func (b *booster) next() tree {
 	return tree{slices.Clone(b.tree.Nodes), slices.Clone(b.tree.Values)}
 }
 
-// grow builds the subtree at the tree node with index at. The node becomes a leaf if depth is 0 or
-// no split reduces the loss. The caller must not use the gradient histogram afterwards; it is nil
-// if depth is 0.
+// grow builds the subtree whose root is b.tree.Nodes[at]. That node becomes a leaf if depth is 0 or
+// no split reduces the loss. `histogram` is nil if depth is 0. The caller must not use `histogram`
+// after the call.
 func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth int) {
 	var best split
 	if depth > 0 {
@@ -130,8 +131,9 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth 
 	parts := b.partition(rows, best)
 	subtractGradients(sum, best.sum)
 	var histograms [2][]gradient
-	// The children may be split again, so they need histograms. Compute only the smaller child's
-	// from its rows, and subtract it from the parent's to get the larger child's.
+	// The children may be split again, so each needs a histogram. Compute the smaller child's
+	// histogram from its rows. The larger child's histogram is the parent's minus the smaller
+	// child's.
 	if depth > 1 {
 		small := 0
 		if len(parts[1]) < len(parts[0]) {
@@ -190,8 +192,8 @@ func (b *booster) free(histogram []gradient) {
 	}
 }
 
-// split divides rows by their bin in one column. The field right is a bit set of the bins that go
-// to the right child.
+// split divides rows by their bin in one column. `right` is a bit set of the bins that go to the
+// right child.
 type split struct {
 	column int
 	right  uint64

@@ -4,8 +4,8 @@ package personal
 // classes share the same trees. The number of trees to traverse therefore does not depend on the
 // number of classes.
 type forest struct {
-	// Start holds the raw outputs to which the trees are added. It is nil if the trees are added to
-	// the release's outputs instead.
+	// Start holds the initial raw outputs, to which the trees' predictions are added. If it is nil,
+	// the released model's outputs are the starting point.
 	Start []float32
 	Trees []tree
 }
@@ -25,8 +25,8 @@ type node struct {
 	Next int32 `json:"n,omitempty"`
 }
 
-// add adds the predictions of the forest's first trees to the raw outputs (margins) of one row. The
-// last argument is the number of trees to use.
+// add adds the forest's predictions for one row to that row's raw outputs (margins). `trees` is the
+// number of trees to use, counting from the first.
 func (f *forest) add(margins []float32, bins []uint8, trees int) {
 	for i := range f.Trees[:trees] {
 		f.Trees[i].add(margins, bins)

@@ -12,8 +12,9 @@ import (
 // Act is an action by a person, such as an operator or an officer, as recorded in the audit log.
 type Act struct {
 	Record int `json:"record"`
-	// Day is the UTC date, such as 2026-03-31. Before protocol version 3, it is the last date
-	// recorded in the log before the action, so the action may have happened later.
+	// Day is the UTC date of the action, such as 2026-03-31. Records from before protocol version 3
+	// have no date. For those, Day is the most recent earlier date in the log, so the action may
+	// have happened later.
 	Day  string `json:"day,omitempty"`
 	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol version 3
 	// By is the person who acted, such as "operator ada". It is often empty for actions that were
@@ -65,8 +66,8 @@ func Acts(records []audit.Record) []Act {
 	return acts
 }
 
-// addChanges adds the changes of a job update to a. It does nothing if record is not an update, or
-// if the job's earlier terms are unknown.
+// addChanges adds the changes that a job update made to the Act. It does nothing if the record is
+// not a job update, or if the job's earlier terms are unknown.
 func (a *Act) addChanges(record audit.Record, jobs Jobs) {
 	r, ok := record.(*audit.JobUpdated)
 	if !ok || jobs[r.Terms.Job] == nil {
@@ -97,9 +98,9 @@ func legacyPerson(record, after audit.Record) string {
 	return ""
 }
 
-// describe returns the text for the action in an audit record. Its second argument is the next
-// record in the log, which may hold further details. The holders map gives the person for each
-// certificate fingerprint seen in earlier actions.
+// describe returns the text for the action in an audit record. `after` is the next record in the
+// log, which may hold further details. `holders` maps each certificate fingerprint from earlier
+// actions to the person who holds it.
 func describe(record, after audit.Record, holders map[[32]byte]string) string {
 	switch r := record.(type) {
 	case *audit.TokenCreated:
@@ -161,7 +162,7 @@ func describeControl(r *audit.JobControlled) string {
 	case "stop":
 		return "stopped job " + r.Job
 	}
-	return r.Action + "d job " + r.Job // forms "paused", "resumed" or "deleted"
+	return r.Action + "d job " + r.Job // adding "d" gives "paused", "resumed" or "deleted"
 }
 
 func describeRollout(r *audit.RolledOut) string {
@@ -194,8 +195,8 @@ func describeDecision(d *audit.Decision) (text string) {
 	return text
 }
 
-// Within reports whether the action may have happened between the dates from and to, inclusive. An
-// empty date means no limit.
+// Within reports whether the action may have happened between the dates `from` and `to`, inclusive.
+// An empty date means no limit.
 func (a Act) Within(from, to string) bool {
 	return a.Day == "" || from <= a.Day && (to == "" || a.Day <= to)
 }

@@ -59,9 +59,9 @@ func (m *cachedModel) hasFile(file string) bool {
 	return m.commit != "" && exists(filepath.Join(m.snapshot(), file))
 }
 
-// readRef sets m.commit from the model name or the cache, if possible. It uses the cached commit
-// even if some of the model's files are missing. Switching to another commit would stop Python
-// programs that share the cache from finding the files they have already downloaded.
+// readRef sets m.commit from the model name or the cache, if possible. It keeps the cached commit
+// even if some of the model's files are missing. Python programs may share the cache, and a
+// different commit would hide the files that they have already downloaded.
 func (m *cachedModel) readRef() error {
 	if commitPattern.MatchString(m.revision) {
 		m.commit = m.revision
@@ -82,8 +82,8 @@ func (m *cachedModel) readRef() error {
 func (m *cachedModel) isUsable() bool {
 	hasTokeniser := m.hasFile(tokenizerFile) ||
 		m.hasFile(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
-	// sentence-transformers downloads the pooling configuration last, so that file may be the only
-	// one missing after an interrupted download. textencoder.Check fails if it is missing.
+	// textencoder.Check detects a missing pooling configuration. sentence-transformers downloads
+	// that file last, so an interrupted download may lack only that file.
 	return hasTokeniser && m.hasFile("config.json") && m.hasFile("modules.json") &&
 		m.hasFile(weightsFile) &&
 		!errors.Is(textencoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
@@ -191,7 +191,7 @@ func (m *cachedModel) store(ctx context.Context, e fileInfo) error {
 		return &DamagedError{Files: []string{e.file}, Paths: []string{link}}
 	case err == nil && os.Symlink(target, link) == nil, exists(link):
 		return nil
-	// Symbolic links are not supported here. The blob was already cached and other snapshots may
+	// The symbolic link could not be created. The blob was already cached and other snapshots may
 	// need it, so leave it in place and download a second copy.
 	case existed:
 		return m.download(ctx, e, link)

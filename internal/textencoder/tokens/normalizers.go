@@ -12,20 +12,20 @@ type normalizer struct {
 	Type        string
 	Normalizers []normalizer // the steps, if Type is Sequence
 
-	// Settings of type BertNormalizer.
+	// These fields apply if Type is "BertNormalizer".
 	Clean     bool  `json:"clean_text"`
 	Chinese   bool  `json:"handle_chinese_chars"`
 	Strip     *bool `json:"strip_accents"`
 	Lowercase bool
 
-	// Settings of type Precompiled.
+	// This field applies if Type is "Precompiled".
 	Charsmap []byte `json:"precompiled_charsmap"`
 
-	// Settings of type Strip.
+	// These fields apply if Type is "Strip".
 	Left  bool `json:"strip_left"`
 	Right bool `json:"strip_right"`
 
-	// Settings of type Replace.
+	// These fields apply if Type is "Replace".
 	Pattern struct{ Regex string }
 	Content string
 }
@@ -44,7 +44,7 @@ func (n normalizer) steps() normalizerQueue {
 	return normalizerQueue{n}
 }
 
-// popIf removes and returns the next normaliser if its type is kind.
+// popIf removes and returns the next normaliser if it has the given type.
 func (s *normalizerQueue) popIf(kind string) (n normalizer, found bool) {
 	if len(*s) == 0 || (*s)[0].Type != kind {
 		return n, false

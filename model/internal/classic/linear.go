@@ -30,8 +30,9 @@ type dense struct {
 	activation    string
 }
 
-// activations lists the functions of a layer's outputs z that are supported between two layers. It
-// maps each expression to choir's name for that activation function.
+// activations lists the activation functions that are supported between two layers. Each map key is
+// an expression in the first layer's output z, such as "Relu(z)". The value is choir's name for
+// that function.
 var activations = map[string]string{scores: "", sigmoid: "sigmoid", "Relu(z)": "relu",
 	"Tanh(z)": "tanh"}
 

@@ -27,8 +27,8 @@ func (b *builder) activated(x value, name string) (value, error) {
 	return x.viewOn(nn.LayerSpec{Kind: "activation", Activation: name}), nil
 }
 
-// almostEqual reports whether an attribute value equals want, allowing for rounding to float32 or
-// to six digits.
+// almostEqual reports whether an attribute has the wanted value, allowing for rounding to float32
+// or to six digits.
 func almostEqual(have float32, want float64) bool { return math.Abs(float64(have)/want-1) < 3e-6 }
 
 func hardSigmoid(f *formula, c *call, x value) value {
@@ -84,7 +84,7 @@ func clip(f *formula, c *call) value {
 // becomes a temporary placeholder layer, which package nn cannot run. At the end of the import,
 // builder.finish removes the placeholder or replaces it with supported layers.
 func softmax(f *formula, c *call, x value) value {
-	// Before opset 13, softmax spans the given axis and all later axes.
+	// Before ONNX opset 13, softmax normalises over the given axis and all later axes.
 	old, absent := c.graph.Opsets[""] < 13, int64(-1)
 	if old {
 		absent = 1

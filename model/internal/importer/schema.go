@@ -35,12 +35,12 @@ func treeInputSchema(s *schemas.Schema) (*schemas.Schema, error) {
 	return s.WithInputs(schemas.InputsRawNaN)
 }
 
-// ForSchema imports a graph that reads a schema's raw values and predicts its label. t must hold
-// statistics for the schema that RawInputSchema returns. The positive argument names the graph's
-// class that means true, and may be empty.
+// ForSchema imports a graph that reads a schema's raw values and predicts its label. `t` must hold
+// statistics for the schema that RawInputSchema returns. `positive` names the graph's output class
+// that means true, and may be empty.
 //
-// The graph normally receives each category as an index. For the columns listed in the codes
-// argument, it instead receives the category's name parsed as a number.
+// The graph normally receives each category as an index. For the columns named in `codes`, it
+// instead receives the category's name parsed as a number.
 func ForSchema(
 	g *onnxfile.Graph, t *schemas.Statistics, positive string, codes ...string,
 ) (Result, error) {

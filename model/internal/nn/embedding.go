@@ -58,7 +58,7 @@ func newEmbedding(l LayerSpec, in [][]int) (layer, error) {
 }
 
 // checkColumns returns an error if e.columns lists a column that the input does not have. If
-// e.columns is nil, it selects all columns.
+// e.columns is nil, checkColumns fills it with all of the input's columns.
 func (e *embedding) checkColumns() error {
 	for _, c := range e.columns {
 		if c < 0 || c >= e.width {
@@ -142,7 +142,7 @@ func (e *embedding) init(params []float32, rng *rand.Rand) {
 	}
 }
 
-// table returns the number of rows in the table of column j.
+// table returns the number of rows in the embedding table of the j-th id column.
 func (e *embedding) table(j int) int {
 	if len(e.tables) > 1 {
 		return e.tables[j]
@@ -150,8 +150,8 @@ func (e *embedding) table(j int) int {
 	return e.tables[0]
 }
 
-// row returns the table row for the j-th id column, or -1 if the id is out of range. The position
-// argument holds one vector along the input's last axis.
+// row returns the embedding row for the id in the j-th id column, or -1 if that id is out of range.
+// `position` is the input vector that contains the ids.
 func (e *embedding) row(position []float32, j int) int {
 	r := ID(position[e.columns[j]], e.table(j))
 	if r < 0 {
@@ -220,8 +220,8 @@ func (e *embedding) backward(p *pass) {
 	}
 }
 
-// addToRow adds scale·d to the gradient of a table row. If p.grad is nil, it applies the SGD step
-// directly to the row instead.
+// addToRow adds scale·d to the gradient of one row of an embedding table. If p.grad is nil, it
+// applies the SGD step directly to the row instead.
 func (p *pass) addToRow(row int, d []float32, scale float32) {
 	at := row * len(d)
 	if p.grad == nil {

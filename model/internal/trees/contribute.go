@@ -13,10 +13,12 @@ const (
 	packedBlocks = 1 << 18 / blockRows
 )
 
-// hessianBits returns how many low bits of an int64 histogram cell hold the Hessian sum. The
-// remaining bits hold the gradient sum. In classification, a row's gradient and Hessian are both
-// below 2^13, and 33 bits remain for the gradient sum. In regression, a row's Hessian is 1, which
-// leaves 45 bits for summing gradients within ±2^18.
+// hessianBits returns how many low bits of an int64 histogram cell hold the sum of the rows'
+// Hessians. The remaining bits hold the sum of their gradients:
+//
+//   - In classification, each gradient and Hessian is below 2^13. The gradient sum gets 33 bits.
+//   - In regression, each gradient is within ±2^18 and each Hessian is 1. The gradient sum gets 45
+//     bits.
 func (e *Ensemble) hessianBits() uint {
 	return uint(18+bits.Len(uint(e.Objective.hessianUnit())>>histogramShift)) % 64
 }
@@ -26,9 +28,9 @@ type workspace struct {
 	router      router
 	derivatives []gradPair
 	hashes      []uint64 // a hash of each row, used as the random number for stochastic rounding
-	// Each element of pairs holds a gradient and its Hessian in one int64. A row may have several
-	// gradients (see maxSplitGradients). The slice holds the first gradient of all rows, then the
-	// second, and so on.
+	// `pairs` holds gradients, each packed with its Hessian into one int64. A row may have several
+	// gradients (see maxSplitGradients). The slice holds every row's first gradient, then every
+	// row's second gradient, and so on.
 	pairs      []int64
 	cells      binBlock // the current block of rows, with each bin replaced by its histogram cell
 	cellOf     []uint16 // maps bins to histogram cells, for inputs that have more bins than cells
@@ -52,8 +54,8 @@ type stepAccumulator struct {
 	p      stepPlan
 	vector []int32
 	d      digits
-	// packed is the number of row blocks that were added to the workspace's histograms since the
-	// histograms were last moved to the vector.
+	// packed is the number of row blocks that are summed in the workspace's histograms but not yet
+	// moved to the update vector.
 	packed int
 }
 
@@ -207,8 +209,8 @@ func (w *workspace) group(e *Ensemble, b binBlock) {
 	}
 }
 
-// addLevel adds the current block of rows to the histograms of one tree level. The places argument
-// holds the index of each row's tree node within the level.
+// addLevel adds the current block of rows to the histograms of one tree level. For each row,
+// `places` holds the index of the row's tree node within that level.
 func (w *workspace) addLevel(e *Ensemble, level int, histograms []histogramLayout, places []uint8) {
 	for k := range e.splitGradients {
 		pairs := w.pairs[k*len(places):][:len(places)]

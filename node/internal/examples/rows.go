@@ -17,37 +17,39 @@ type rows struct {
 	selection
 	days *dayFilter // nil unless a private job reads only recent days
 
-	// stamped makes the read method set the at field for every selected row, even if the filter
-	// does not need it.
+	// stamped makes rows.read compute each selected row's position in time order (the `at` field),
+	// even if the filter does not need it.
 	stamped bool
-	// at is the position in time order of the row that the read method is currently passing to its
-	// callback.
+	// `at` is the current row's position in time order. It is valid while rows.read passes that row
+	// to its callback.
 	at stamp
-	// tag is an optional function that classifies a row by its position in time order. While a
-	// callback of each or inOrder processes a batch of rows, tags holds the result for every row in
-	// that batch.
+	// tag is an optional function that classifies a row by its position in time order. The `tags`
+	// field holds its result for every row of the batch that rows.each or rows.inOrder is passing
+	// to a callback.
 	tag  func(stamp) uint8
 	tags []uint8
 
-	// block and index locate the row that the read method is currently passing to its callback.
+	// `block` and `index` locate the current row. They are valid while rows.read passes that row to
+	// its callback.
 	block, index int
-	// asTexts is true if texts are left as they are instead of being replaced with their vectors.
+	// asTexts is true if text columns keep their text instead of being replaced with embedding
+	// vectors.
 	asTexts   bool
 	encodeErr error // first error from replacing texts with vectors
 }
 
 // filter selects rows of a table.
 type filter struct {
-	// part is the split to select, or trainAndValidation for both. If it is empty, the filter
-	// selects the rows that a private job trains on.
+	// part is the split to select. The special value trainAndValidation selects those two splits
+	// together. If `part` is empty, the filter selects the rows that a private job trains on.
 	part  store.Part
 	from  stamp // rows before this point in time order are skipped
-	first int64 // earliest selected arrival time
-	until int64 // latest selected arrival time
+	first int64 // rows that arrived before this time are skipped
+	until int64 // rows that arrived after this time are skipped
 	raw   bool  // if true, rows are neither converted to nor filtered by the job's schema
 
-	// firstPosition breaks ties among the rows that arrived exactly at the time first. Only those
-	// at this storage position or a later one are selected.
+	// firstPosition breaks ties among rows whose arrival time equals the `first` field. Such a row
+	// is selected only if its storage position is at least firstPosition.
 	firstPosition uint64
 }
 
@@ -161,8 +163,8 @@ func (r *Reader) count(f filter) (*rows, error) {
 	return s, nil
 }
 
-// countIn returns how many rows of a block belong to a split. If part is empty, it counts the rows
-// that a private job trains on.
+// countIn returns how many rows of a block belong to the given split. If no split is given, it
+// counts the rows that a private job trains on.
 func (r *Reader) countIn(block int, part store.Part) int {
 	switch {
 	case part == "" && !r.snapshot.TrainsPrivately(block), r.wasTrainedOn(block, part):
@@ -173,9 +175,9 @@ func (r *Reader) countIn(block int, part store.Part) int {
 	return r.snapshot.CountIn(block, part)
 }
 
-// read calls each for every selected row of a block, with mine set to true. Item histories are
-// built from all rows. If the schema has such histories, read therefore also passes the unselected
-// rows, with mine set to false. A row is valid only during the call.
+// read passes every selected row of a block to the callback, with `mine` set to true. If the schema
+// has item histories, it also passes the unselected rows, with `mine` set to false, because
+// histories are built from all rows. A row is valid only until the callback returns.
 func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	if s.part == "" && !s.snapshot.TrainsPrivately(block) {
 		return nil
@@ -232,8 +234,8 @@ type ReadError struct{ error }
 
 func (e *ReadError) Unwrap() error { return e.error }
 
-// inOrder calls do with the rows in stored order, at most maxRows at a time. It does not compute
-// item history columns.
+// inOrder passes the rows to the callback in stored order, at most maxRows at a time. It does not
+// compute item history columns.
 func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	w, failed := newWindow(min(maxRows, s.n), s.values), error(nil)
 	flush := func() {
@@ -262,8 +264,8 @@ func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	return failed
 }
 
-// each calls do with all rows, including their item histories, one batch at a time. If the held
-// argument is true, the callback also receives the items that each row's owner already had.
+// each passes all rows to the callback, one batch at a time, including their item histories. If
+// `held` is true, the callback also receives the items that each row's customer already had.
 func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error) error {
 	if !s.gathers {
 		return s.inOrder(s.rowsThatFit(min(s.maxBytes/8, inOrderBytes)),

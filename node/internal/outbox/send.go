@@ -20,7 +20,7 @@ type Delivery struct {
 	TimeLeft   time.Duration // time until the round ends
 	Header     fedavg.Header
 	Payload    []byte
-	To         []string // coordinators' keys to encrypt to, as returned by VerifyTask
+	To         []string // the coordinators' encryption keys, as returned by VerifyTask
 	Protection Protection
 	// Disk stores the state of a slow upload, so that the upload can resume after a restart.
 	Disk     partial.Dir

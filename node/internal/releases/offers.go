@@ -26,7 +26,8 @@ const (
 type offers struct {
 	// added wakes the installing goroutine when a release is added. Its capacity is 1.
 	added chan struct{}
-	// jobs passes functions from betweenDownloads to the installing goroutine. Its capacity is 1.
+	// `jobs` carries functions that the installing goroutine runs between downloads (see
+	// betweenDownloads). Its capacity is 1.
 	jobs  chan func()
 	wants func(model string) bool
 
@@ -80,10 +81,12 @@ func (o *offers) onChange(f func()) {
 	o.cancelPoll = f
 }
 
-// update queues the new releases that a poll reply announces. Its first argument holds the model
-// versions that the node reported in the poll. If a release is due for a retry but the coordinators
-// no longer announce it, update drops it. If the roster has changed, update ends the backoff of the
-// remaining failed releases, because they may be verifiable now.
+// update queues the new releases that a poll reply announces. `named` holds the model versions that
+// the node reported in the poll.
+//
+// A release that is due for a retry is dropped if the coordinators no longer announce it. If the
+// roster has changed, the remaining failed releases are retried without further backoff, because
+// the new roster may allow them to be verified.
 func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -103,9 +106,9 @@ func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roste
 }
 
 // queue adds a release to the installation queue, replacing any older release of the same model. A
-// rollback goes to the front and interrupts the download in progress. Any other release waits for
-// that download to finish. Otherwise a node might never complete a download if releases arrive
-// faster than it can fetch them. o.mu must be held.
+// rollback goes to the front and interrupts the download in progress. Other releases do not
+// interrupt it, because frequent releases could then prevent any download from finishing. o.mu must
+// be held.
 func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	one := &offer{ReleaseRef: ref}
 	at := len(o.all)
@@ -132,9 +135,9 @@ func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	}
 }
 
-// next returns the next release to install. If none is queued, it returns nil and the time until it
-// should be called again. It also stores the interrupt callback, which cancels the installation if
-// more urgent work such as a rollback arrives.
+// next returns the next release to install. If none is queued, it returns nil and how long to wait
+// before calling it again. It saves the `interrupt` callback, which is used to cancel the
+// installation for more urgent work, such as a rollback.
 func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -188,8 +191,8 @@ func (o *offers) repeat(ref *choirv1.ReleaseRef) {
 	}
 }
 
-// isRepeated reports whether the release is already being served, and was queued again by the
-// repeat method to try the preferred variant.
+// isRepeated reports whether the node already serves the release, and has queued it again to try
+// the preferred variant (see offers.repeat).
 func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

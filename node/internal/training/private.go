@@ -21,11 +21,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// privateGuard is the guard of a differentially private job. It reads rows only through
-// examples.Private, and anything derived from them leaves the node only through package protect.
+// privateGuard enforces the privacy rules of a differentially private job. It reads rows only
+// through examples.Private. Anything derived from the rows leaves the node only through package
+// `protect`.
 //
-// The decision to decline a task must not depend on the rows, except through the noised row count.
-// The admit method checks that count, so checkCount, which would use the exact count, does nothing.
+// The decision to decline a task may depend on the noised row count, but not otherwise on the rows.
+// The `admit` method checks the noised count. checkCount would use the exact count, so it does
+// nothing.
 type privateGuard struct{}
 
 func (privateGuard) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
@@ -68,11 +70,11 @@ func (w *Trainer) today() dp.Day {
 // longest possible round, which is a week.
 const maxWindowLagDays = 8
 
-// checkDay applies to private jobs that read only the rows of recent days (a window). It rejects a
-// task whose window ends too long before or after the node's current day. This prevents a
-// coordinator from spending the privacy budget of rows that have yet to arrive. The privacy
-// guarantee does not depend on this check, since budget is charged to exactly the days that are
-// read.
+// checkDay rejects a task whose window ends too long before or after today. The window is the range
+// of recent days whose rows a private job reads. Jobs without a window always pass.
+//
+// The check stops a coordinator from spending the privacy budget of future days. The privacy
+// guarantee does not depend on it, because each day that is read is also charged.
 func (w *Trainer) checkDay(t *choirv1.Task, p fedavg.Privacy) error {
 	today := int64(w.today())
 	if p.Window == 0 || t.Day >= max(today-maxWindowLagDays, int64(p.Window)) && t.Day <= today+1 {
@@ -94,9 +96,9 @@ func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
 // checkImports returns an error if the node's rows were imported in a way that is unsuitable for a
 // private job.
 //
-// It does not check that each row names its owner. If the job needs an owner column, the job's
-// schema marks that column as required, so rows that were imported before the table had the column
-// are skipped.
+// It need not check that each row names its owner. If the job needs an owner column, the job's
+// schema marks that column as required. Rows that were imported without the column are then
+// skipped.
 func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -149,8 +151,8 @@ func (w *Trainer) enter(
 	}
 	e, fresh, err := w.Ledger.Enter(w.budgetJob(s.spec, s.Privacy), dp.Day(t.Day), draw)
 	if fresh {
-		// The noised row count has only just been drawn, so the earlier admission check could not
-		// use it. Repeat that check.
+		// Check again whether the node may join the job. The first check could not use the noised
+		// row count, which has only just been drawn.
 		err = w.admit(s.spec)
 	}
 	return e, err

@@ -69,7 +69,7 @@ type Submission struct {
 	Model      []byte              // initial model file of an external model, or nil
 	Encoders   encoderloader.Files // the encoders that the schema names
 	SchemaFile string
-	Resolved   bool // true if a default was used for the architecture or the rounds
+	Resolved   bool // true if the architecture or the number of rounds was set by default
 
 	source
 	zoneOmitted bool // true if the time zone was dropped for older nodes or coordinators
@@ -180,7 +180,8 @@ func newSubmission(
 		fmt.Fprintf(stderr, "%s: with %s, the job runs %d round instead of %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
-	// View cannot fail here, because the call to resolve above would have returned the same error.
+	// jobspec.View cannot fail here. If it could, the `resolve` call above would already have
+	// failed.
 	view, _ := jobspec.View(&j.Settings, s.schema)
 	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		fmt.Fprintf(stderr, "%s: %s\n", path, note)

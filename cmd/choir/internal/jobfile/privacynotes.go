@@ -12,8 +12,9 @@ import (
 )
 
 // NoiseNote returns a note on how many rows a differentially private job needs. The note starts
-// with "warning:" if that is more than typical federations have, and with "note:" otherwise.
-// NoiseNote returns "" for non-private jobs and for jobs that start from an already trained model.
+// with "warning:" if the job needs more rows than a typical federation has, and with "note:"
+// otherwise. NoiseNote returns "" for non-private jobs and for jobs that start from an already
+// trained model.
 func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if !s.file.Privacy.Protects() || s.Spec.Start != nil || s.Model != nil {
 		return ""
@@ -22,8 +23,8 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if err != nil {
 		return ""
 	}
-	// This request is made only to get the number of nodes in the federation. If it fails, the
-	// job's minimum cohort is used instead.
+	// This request is made only to get the number of nodes in the federation. If the request fails,
+	// assume that there are as many nodes as the job's minimum cohort.
 	fleet, _ := to.NodesBelowProtocol(ctx, protocol.CalibratedClipping.Version())
 	nodes := cmp.Or(s.Spec.Goal, max(fleet.GetNodes(), s.Spec.MinimumCohort))
 	runs, rounds := j.Declared.Runs(s.Spec)

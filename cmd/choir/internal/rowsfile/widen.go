@@ -6,10 +6,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Widen returns a copy of the table's current schema (held), extended with the categories and
-// ranges of a new draft. A draft is inferred from a single file, so it may lack some of the table's
-// values, or give a column a different kind. Widen therefore never removes values, and leaves a
-// column unchanged if its kind differs in the draft.
+// Widen returns a copy of the table's current schema (`held`), extended with the categories and
+// ranges of a draft schema. The draft is inferred from a single file, so it may lack some of the
+// table's values, or give a column a different kind. Widen therefore never removes values, and
+// leaves a column unchanged if its kind differs in the draft.
 func Widen(held, draft *schemas.Schema) *schemas.Schema {
 	wide := *held
 	wide.Columns = slices.Clone(held.Columns)
@@ -39,8 +39,8 @@ func Widen(held, draft *schemas.Schema) *schemas.Schema {
 	return &wide
 }
 
-// WithAliases returns a copy of the table's current schema (held) that also has the column aliases
-// of the other schema.
+// WithAliases returns a copy of the table's current schema (`held`), with the column aliases of the
+// `other` schema added.
 func WithAliases(held, other *schemas.Schema) (*schemas.Schema, error) {
 	both := *held
 	both.Columns = slices.Clone(held.Columns)
@@ -79,17 +79,17 @@ func widened(c schemas.Column, draft *schemas.Column) schemas.Column {
 	return c
 }
 
-// KeepAliases returns a copy of a new schema that preserves the user's edits to the table's current
-// schema (held). The copy keeps the table's column aliases and ignored columns. If a column of the
-// table is no longer an open category, it stays closed.
+// KeepAliases returns a copy of a new schema, with the user's edits carried over from the table's
+// current schema (`held`). These edits are column aliases, ignored columns, and open categories
+// that have been closed. Without this, a nightly import that still passes the original schema file
+// would undo the edits.
 //
-// Without this, a nightly import that still passes the original schema file would undo those edits.
-// The table's columns and their values are not handled here, because the node's store preserves
-// them itself.
+// KeepAliases does not carry over columns or their values, because the node's store preserves those
+// itself.
 func KeepAliases(held, schema *schemas.Schema) *schemas.Schema {
 	kept := *schema
 	kept.Columns = slices.Clone(schema.Columns)
-	named := map[string]bool{} // named is the set of data file fields that the new schema mentions.
+	named := map[string]bool{} // all column names, aliases and ignored names in the new schema
 	for _, name := range schema.Ignore {
 		named[name] = true
 	}

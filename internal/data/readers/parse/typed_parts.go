@@ -27,7 +27,7 @@ func (t *Table) Locator() Locator {
 func (t *Table) Place(line int) (name string, own int) { return t.Locator().Place(t.name, line) }
 
 // Place returns the path of the file that contains a line, and the line number within that file.
-// name is the path of the input file or directory.
+// `name` is the path of the input file or directory.
 func (p Locator) Place(name string, line int) (file string, own int) {
 	if p.folder == nil {
 		return name, line
@@ -48,8 +48,9 @@ func (p Locator) badRow(name string, line int, faults []validate.Fault) *validat
 	return bad
 }
 
-// sameColumn returns a function that maps all names of a column to the same key. Between Parquet
-// files, a name may differ in case, as Spark allows, or be replaced by an alias. s may be nil.
+// sameColumn returns a function that converts a column name to a canonical form. Different Parquet
+// files may spell a name in different case, as Spark allows, or use an alias. The schema may be
+// nil.
 func sameColumn(s *schemas.Schema) func(name string) string {
 	aliases := map[string]string{}
 	for k := 0; s != nil && k < len(s.Columns); k++ {
@@ -90,10 +91,9 @@ func (f *tableReader) missingAt(line int) ([]int, error) {
 	return f.part.lacks, nil
 }
 
-// partColumns compares the columns of one Parquet file with those of its whole directory. The
-// argument lists the fields that the file has. The first result lists the schema columns that this
-// file lacks although other files have them. The second lists the file's columns that are not in
-// the schema.
+// partColumns compares the columns of one Parquet file with those of its whole directory. `fields`
+// holds the indices of the file's columns. `absent` lists the schema columns that this file lacks
+// although other files have them. `unknown` lists the file's columns that are not in the schema.
 func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string) {
 	s, has := f.schema, make([]bool, len(f.columns))
 	for _, field := range fields {
@@ -112,9 +112,9 @@ func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string)
 	return absent, unknown
 }
 
-// checkRenamedInParts returns an error if a Parquet file has an unknown column and lacks a column
-// that other files have. This suggests a renamed column, which the combined columns of the
-// directory would not reveal.
+// checkRenamedInParts looks for a renamed column in a directory of Parquet files. It returns an
+// error if one file both has an unknown column and lacks a column that other files have. Checking
+// only the union of all files' columns would miss this.
 func (f *tableReader) checkRenamedInParts() error {
 	if f.locator.folder == nil {
 		return nil

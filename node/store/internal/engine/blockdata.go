@@ -3,12 +3,12 @@ package engine
 // BlockData is the portable representation of a block that is used in backups.
 type BlockData struct {
 	Place uint64
-	Marks []byte // which rows are hidden, run-length encoded (see marksOf)
+	Marks []byte // rows hidden by expiry, erasure and so on; see marksOf for the encoding
 	Plain []byte // the encoded rows, in the row layout of the table's current schema
 }
 
 // ExportBlock reads a block and returns its portable representation. The result shares memory with
-// the buffer argument, and is valid until that buffer is used again.
+// `buffer`, and is valid until `buffer` is used again.
 func (sn *Snapshot) ExportBlock(b *Block, buffer *Rows) (BlockData, error) {
 	if err := sn.ReadBlock(b, buffer); err != nil {
 		return BlockData{}, err

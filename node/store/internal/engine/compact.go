@@ -21,8 +21,8 @@ import (
 // file for later rows.
 func (db *DB) shrink() error {
 	if !osfile.CanReplaceMapped {
-		// Windows cannot replace a memory-mapped file. There, Open compacts the file with
-		// shrinkClosed instead.
+		// Windows cannot replace a memory-mapped file. On Windows, shrinkClosed compacts the file
+		// when the store is opened.
 		return nil
 	}
 	var old *bbolt.DB
@@ -38,7 +38,7 @@ func (db *DB) shrink() error {
 	case old == nil:
 		return nil
 	}
-	return old.Close() // Close waits until all readers of the old file have finished.
+	return old.Close() // This blocks until all readers of the old file have finished.
 }
 
 // shrinkClosed is the variant of shrink for Windows, which cannot replace a memory-mapped file. It
@@ -115,7 +115,8 @@ func (db *DB) worthShrinking(bolt *bbolt.DB) (bool, error) {
 	if free < shrinkBytes || free < size/shrinkPart {
 		return false, nil
 	}
-	// The copy needs size-free bytes. Pass half of that, because CheckSpace doubles its argument.
+	// The copy needs (size - free) bytes. Pass half of that, because CheckSpace doubles its
+	// argument.
 	return true, db.CheckSpace(int(size-free) / 2)
 }
 
@@ -123,7 +124,7 @@ func (db *DB) worthShrinking(bolt *bbolt.DB) (bool, error) {
 // this path, Open removes it.
 func (db *DB) newPath() string { return db.path + ".new" }
 
-// compact copies the data of old to a new file and syncs that file.
+// compact copies the data of the old database to a new file and syncs that file.
 func (db *DB) compact(old *bbolt.DB) (*bbolt.DB, error) {
 	if err := RemoveIfExists(db.newPath()); err != nil {
 		return nil, err
@@ -143,7 +144,8 @@ func (db *DB) compact(old *bbolt.DB) (*bbolt.DB, error) {
 	return next, nil
 }
 
-// copyStore copies all buckets from old to next, using several write transactions.
+// copyStore copies all buckets from the `old` database to the `next` one, using several write
+// transactions.
 func copyStore(next, old *bbolt.DB) error {
 	return old.View(func(from *bbolt.Tx) (err error) {
 		c := &copier{bolt: next}

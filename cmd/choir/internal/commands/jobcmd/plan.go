@@ -35,9 +35,9 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
 	}
-	// The job's status omits two settings when they mean "no compression" and "exact histograms".
-	// Show them explicitly, because users may copy this output to a job file, where omitted
-	// settings default to compression and coarse histograms.
+	// The job's status omits the codec if updates are not compressed, and the histogram setting if
+	// histograms are exact. Show both settings anyway, because users may copy this output to a job
+	// file. In a job file, omitting them would turn on compression and coarse histograms.
 	p.Compression.Codec = cmp.Or(p.Compression.Codec, job.NoCodec)
 	job.SetExactHistograms(&p.Settings)
 	if s.ReleasesBest {
