@@ -16,9 +16,9 @@ import (
 
 const (
 	sweepInterval = 5 * time.Second // how often a coordinator scans for unused blobs
-	// obsoleteBlobGrace is how long a blob must have been unused before it is deleted. The delay
-	// protects against a Raft command that refers to the same blob but has not been committed yet.
-	// Committing takes at most cluster.CommitTimeout.
+	// obsoleteBlobGrace is how long a blob must have been unused before it is deleted. The delay is
+	// needed because a Raft command that is not yet committed may still refer to the blob. A commit
+	// takes at most cluster.CommitTimeout.
 	obsoleteBlobGrace = cluster.CommitTimeout + 15*time.Second
 	// orphanBlobAge is the age at which a blob that no log entry references is deleted. A younger
 	// blob may belong to a release that is still being evaluated.
@@ -110,9 +110,9 @@ func (u *blobKeeper) collectGarbage(ctx context.Context) {
 
 // sweepBlobs deletes blobs that have been unused for long enough.
 //
-// A job from an older version of choir may be set to keep all its files. sweepBlobs cannot tell
-// which batches belong to such a job, so it deletes almost nothing: only recalled models and the
-// customer IDs of erasure orders. It then returns that job's name.
+// A job from an older version of choir may be set to keep all its files, and there is no way to
+// tell which batches of updates belong to it. If such a job exists, sweepBlobs returns the job's
+// name, and deletes only recalled models and the customer IDs of erasure orders.
 func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 	u.blobs.ForgetOlder(obsoleteBlobGrace)
 	// Delete nothing while the Raft log may still be replaying after startup. The state could be
@@ -184,9 +184,11 @@ func (u *blobKeeper) removeRecalled(s *state.State) (failed error) {
 	return failed
 }
 
-// neededBlobs returns the blobs that must not be deleted: those listed by liveBlobs and idleBlobs,
-// and the past models that each job is set to keep. A job from an older version of choir may be set
-// to keep everything. If there is such a job, neededBlobs returns only its name.
+// neededBlobs returns the blobs that must not be deleted. These are the results of liveBlobs and
+// idleBlobs, and the past models that each job is set to keep.
+//
+// A job from an older version of choir may be set to keep everything. If such a job exists,
+// neededBlobs returns that job's name and no blobs.
 func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string) {
 	needed = map[state.Digest]bool{}
 	for _, j := range s.Jobs {
@@ -208,13 +210,13 @@ func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string
 	return needed, ""
 }
 
-// idleBlobs returns the blobs of a job that are worth keeping but are allowed to be missing. They
-// are therefore not part of liveBlobs. There are two kinds:
+// idleBlobs returns the blobs of a job that should be kept but are allowed to be missing, unlike
+// those in liveBlobs. There are two kinds:
 //
 //   - The job's public datasets and evaluated variants. The job needs them if it is resumed,
 //     approved or continued, but older versions of choir may already have deleted them.
-//   - The differences with which nodes update their approximate copy of the model (the shadow
-//     model). If a difference is missing, a node downloads the whole shadow model instead.
+//   - Patches that update the nodes' approximate copy of the model (the shadow model). If a patch
+//     is missing, a node downloads the whole shadow model instead.
 func idleBlobs(j *state.Job) (ids []state.Digest) {
 	ids = j.Shadow.Blobs()
 	for _, spec := range j.Specs() {

@@ -18,7 +18,7 @@ import (
 // because a Byzantine node can claim any number.
 type GeometricMedian struct {
 	F          int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
-	Smoothing  float64 // ν, the lower bound on distances, in grid units
+	Smoothing  float64 // lower bound on distances (ν), in quantisation steps
 	Iterations int     // maximum number of iterations; 0 means 100
 }
 

@@ -70,9 +70,10 @@ func (c *Client) mirrorRounding(i, at int, part []float32, q []int32) {
 	}
 }
 
-// trimToNorm corrects a vector whose squared norm slightly exceeds clipSquared because of rounding.
-// Starting at a random index, it moves only as many integers as necessary one step towards zero.
-// codec.Clip would shrink all of them, which would turn an update of ±1 values into zeros.
+// trimToNorm shrinks a vector whose squared norm slightly exceeds clipSquared because of rounding.
+// Starting at a random index, it moves one integer after another towards zero by 1, until the norm
+// is within the limit. codec.Clip is unsuitable because it shrinks every integer, which would turn
+// an update of ±1 values into zeros.
 func trimToNorm(q []int32, clipSquared int64, random *rand.PCG) {
 	excess := -float64(clipSquared)
 	for _, v := range q {

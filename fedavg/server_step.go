@@ -4,8 +4,9 @@ package fedavg
 // model block by block.
 const stepBlock = 1 << 12
 
-// serverStep computes the round's mean vectors and calls the strategy's Server method. step(i) is
-// the value, in parameter units, of one grid unit of the i-th vector. memory is the rule's state.
+// serverStep computes the round's mean vectors and calls the strategy's Server method. `step(i)`
+// returns the quantisation step size of the i-th vector. `memory` is the state of the robust
+// aggregation rule.
 func (a *Algorithm) serverStep(
 	r *Round, c *Counted, each []Named, memory [][]float32, step func(i int) float64,
 ) error {
@@ -26,11 +27,12 @@ func (a *Algorithm) serverStep(
 	return serverError(a.Strategy.Server(r))
 }
 
-// stepsInBlocks reports whether the server step can be computed block by block. For that, each
-// coordinate of the next model and of the state must depend only on the same coordinate of the sum.
+// stepsInBlocks reports whether the server can compute the next model one block of parameters at a
+// time. This requires each coordinate of the next model and of the server's state to depend only on
+// the same coordinate of the sum.
 //
-// The strategies are listed in a type switch instead of having a marker method. A custom strategy
-// that embeds one of them would inherit such a method, even if it overrides Server.
+// A type switch is safer here than a marker method. A custom strategy that embeds a built-in one
+// would inherit the marker, even if it overrides the Server method.
 func (a *Algorithm) stepsInBlocks() bool {
 	switch a.Strategy.(type) {
 	case FedAvg, FedSGD, FedProx, FedPer, Scaffold, FedNova, FedAvgM, FedAdagrad, FedAdam, FedYogi,

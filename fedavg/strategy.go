@@ -34,8 +34,8 @@ type Needs struct {
 	// Scalars is the number of scalar values in an update. They are averaged like the delta, with a
 	// precision of 2^-23 and a maximum magnitude of 2^22.
 	Scalars int
-	Each    bool // Server reads the individual updates, not only their sum
-	Public  bool // Server reads the unlabelled inputs in Algorithm.Public
+	Each    bool // the server needs each update, not only their sum
+	Public  bool // the server needs the unlabelled inputs in Algorithm.Public
 	Memory  int  // number of model-sized vectors that a node keeps between rounds
 	State   int  // number of model-sized vectors that the server keeps between rounds
 	Shared  int  // number of leading State vectors that are sent to nodes with the model
@@ -50,17 +50,18 @@ type Local struct {
 	// Params starts as a copy of Global and is trained in place. The final difference between
 	// Params and Global is the delta.
 	Params []float32
-	Shared [][]float32 // the first Needs.Shared vectors of the server's state; read-only
-	// Memory holds the Needs.Memory vectors that the node keeps between rounds. They are zero in
-	// the node's first round. The strategy updates them in place; see Client.Memory.
+	Shared [][]float32 // server state that is sent to nodes (see Needs.Shared); read-only
+	// Memory holds the vectors that the node keeps between rounds; Needs.Memory sets their number.
+	// They are zero in the node's first round. The strategy updates them in place; see
+	// Client.Memory.
 	Memory  [][]float32
-	Vectors [][]float32 // output: Needs.Vectors extra vectors, initially zero
-	Scalars []float64   // output: Needs.Scalars values, initially zero
+	Vectors [][]float32 // output: extra vectors (see Needs.Vectors), initially zero
+	Scalars []float64   // output: scalar values (see Needs.Scalars), initially zero
 	// Scale multiplies the delta before it is clipped and encoded. It is 1 unless the strategy
 	// changes it.
 	Scale float64
-	// Weight is the weight of the update, in [1, Cap]. Unless the strategy changes it, it is
-	// Examples, or 1 with Needs.Uniform.
+	// Weight is the weight of the update, between 1 and the `Cap` field. It starts as the node's
+	// number of examples, or as 1 if Needs.Uniform is set. The strategy may change it.
 	Weight   int64
 	Cap      int64 // maximum weight
 	Examples int   // number of examples that the node trains on
@@ -75,20 +76,20 @@ type Local struct {
 	work   *Work
 	train  func(cfg model.TrainConfig) (model.Training, error)
 	loss   func() (float64, error)
-	// correction describes the gradient modification in Config.Adjust in a form that an external
-	// trainer can apply. It is nil if the strategy has provided no such description.
+	// correction lets an external trainer modify gradients in the same way as Config.Adjust. It is
+	// nil if the strategy has not provided one.
 	correction *gradientCorrection
 }
 
-// Train trains Params on the node's examples, using Config.
+// Train trains l.Params on the node's examples, with the settings in l.Config.
 func (l *Local) Train() (model.Training, error) { return l.train(l.Config) }
 
 // Loss returns the mean loss of the global model on the node's examples.
 func (l *Local) Loss() (float64, error) { return l.loss() }
 
-// Touched returns the ranges of Params that Train may have changed. They cover everything except
-// the embedding rows that none of the node's examples uses. A strategy that limits its work on
-// Vectors and Memory to these ranges avoids the cost of the unused rows.
+// Touched returns the ranges of l.Params that training may have changed. The ranges omit only the
+// embedding rows that the node's examples never use. To save time, a strategy can process only
+// these ranges of l.Vectors and l.Memory.
 func (l *Local) Touched() []model.Range { return l.client.engine.touchedRanges() }
 
 // Round is the input and output of Strategy.Server. It holds the cohort's aggregated updates.
@@ -97,12 +98,12 @@ type Round struct {
 	// tensors.
 	Network *model.Network
 	Global  []float32 // the global model that the nodes received; read-only
-	Next    []float32 // a copy of Global, which Server turns into the next model
-	// State holds the Needs.State vectors that the server keeps between rounds. They are zero in
-	// the first round. The strategy updates them in place.
+	Next    []float32 // output: the next model; starts as a copy of the global model
+	// State holds the vectors that the server keeps between rounds; Needs.State sets their number.
+	// They are zero in the first round. The strategy updates them in place.
 	State [][]float32
 	Count int      // number of updates in the round
-	Fleet int      // number of nodes in the federation, of which Count participated
+	Fleet int      // total number of nodes in the federation
 	Each  []Single // the individual updates, sorted by node; nil unless Needs.Each is set
 	// Public holds the concatenated unlabelled inputs if Needs.Public is set. It is read-only.
 	Public []float32
@@ -111,7 +112,7 @@ type Round struct {
 	scalars []float64
 
 	params    []float32       // the global model, including frozen tensors; read-only
-	trainable trainableRanges // the ranges of params that make up Global
+	trainable trainableRanges // locations of the trainable parameters in r.params
 }
 
 // Single is one node's update.

@@ -7,9 +7,9 @@ import (
 	"choir.example/node/internal/livemetrics"
 )
 
-// LocalEvaluation compares the federated, local and personal model on the node's own validation
-// rows. The comparison never leaves the machine. The Figure field holds the name of the metric, and
-// the Others field holds the federated model's value. These field names are kept for compatibility.
+// LocalEvaluation compares the federated, local and personal models on the node's own validation
+// rows. The comparison never leaves the machine. Two field names are kept for compatibility:
+// `Figure` is the name of the metric, and `Others` is the federated model's result.
 type LocalEvaluation struct {
 	Model   string   `json:"model"`            // name of the model
 	Figure  string   `json:"figure"`           // name of the metric, such as accuracy
@@ -19,8 +19,8 @@ type LocalEvaluation struct {
 	Alone *float64 `json:"alone,omitempty"`
 	// Personal is the metric of the personal model, if the node serves one.
 	Personal *float64 `json:"personal,omitempty"`
-	// Later compares the federated, local and personal model on rows that arrived after the models
-	// were trained. It is nil until there are enough such rows.
+	// Later holds a comparison of the federated, local and personal models on rows that arrived
+	// after training. The field is nil until there are enough such rows.
 	Later *LaterEvaluation `json:"later,omitempty"`
 	// Refused is the newest release that was rejected because it is worse on this node's rows.
 	Refused *RefusedRelease `json:"refused,omitempty"`
@@ -57,7 +57,7 @@ func (n *Node) localEvaluations() (all []LocalEvaluation) {
 		return all
 	}
 	// Add the served models that have live metrics but no result on the validation rows. This
-	// happens, for example, on a node that is configured with alone: false.
+	// happens, for example, if the node's configuration has `alone: false`.
 	for _, used := range n.server.InUse() {
 		listed := slices.ContainsFunc(all, func(e LocalEvaluation) bool { return e.Model == used.Name })
 		if later := n.live.Later(used.Name); later != nil && !listed {

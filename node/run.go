@@ -152,9 +152,9 @@ func (n *Node) serveAll() (stop func(), err error) {
 	}, nil
 }
 
-// announceShutdown notifies a coordinator that the node is stopping, so that rounds do not wait for
-// the node. The exception is a task whose slow download or upload can resume after a restart. The
-// message names that task, so that its round can keep waiting.
+// announceShutdown tells a coordinator that the node is stopping, so that rounds do not wait for
+// it. However, a slow download or upload may be able to resume after a restart. In that case the
+// message names the interrupted task, so that the task's round can keep waiting.
 func (n *Node) announceShutdown(ctx context.Context, finished []*choirv1.RoundKey) {
 	req := n.pollRequest(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()

@@ -64,7 +64,7 @@ func (d device) transferSeconds(load payloadSize) float64 {
 // payloadSize is the size of the model and of the update, in bytes.
 type payloadSize struct{ down, up int64 }
 
-// available reports whether a node can participate at the given time. The clock argument is in
+// available reports whether a node can participate at the time `clock`. That time is measured in
 // seconds since the first midnight in time zone 0.
 func (s AvailabilitySettings) available(seed uint64, name string, d device, clock float64) bool {
 	if s.alwaysAvailable() {
@@ -79,8 +79,8 @@ func (s AvailabilitySettings) available(seed uint64, name string, d device, cloc
 	return drawUniform("choir/there/v1", seed, name, uint64(hour)) < share
 }
 
-// drawUniform returns a deterministic pseudorandom number in [0, 1). The domain argument names its
-// purpose, so that different purposes get independent numbers.
+// drawUniform returns a deterministic pseudorandom number in [0, 1). `domain` names the purpose of
+// the number. Different domains give independent numbers.
 func drawUniform(domain string, seed uint64, name string, number uint64) float64 {
 	return float64(seeds.Derive(domain, seed, name, number)>>11) / (1 << 53)
 }

@@ -41,17 +41,17 @@ type Validation struct {
 // bestRoundState tracks a run's validation results and its best round so far. It is saved in
 // snapshots.
 type bestRoundState struct {
-	// Curve has one validation result for each round so far. The last result is not used for
-	// decisions yet, because a real job would obtain it only in the next round.
+	// Curve has one validation result for each round so far. Decisions ignore the latest result,
+	// because a real job would not receive that result until the next round.
 	Curve  []stopping.Point `json:"curve"`
 	Best   stopping.Point   `json:"best"`
 	Worse  uint32           `json:"worse"` // number of evaluated rounds since the best round
 	Models struct {
 		Best, Last []float32
 	} `json:"models"`
-	// Blind is true if no node's evaluation is available for the latest round in Curve. Under
-	// secure aggregation, evaluations are summed only over complete fixed sets of nodes, and a
-	// round may have no complete set.
+	// Blind is true if the latest round has no evaluation from any node. This can happen with
+	// secure aggregation, which sums the evaluations of a fixed set of nodes only if all its
+	// members take part.
 	Blind bool `json:"blind,omitempty"`
 }
 
@@ -59,14 +59,14 @@ type bestRoundState struct {
 type validator struct {
 	bestRoundState
 	sets []validationSet // validation examples of each node, by node index
-	// sampler selects the nodes that evaluate a model. A model is evaluated by the next round's
-	// nodes, so this sampler is one round ahead of the sampler that is used for training.
+	// sampler selects the nodes that evaluate a model. Each model is evaluated by the nodes of the
+	// following round, so this sampler runs one round ahead of the training sampler.
 	sampler *cohortSampler
 	fixed   [][]string // the nodes' fixed sets, if updates are masked
 }
 
-// roundComparisonKey returns the key of the setting that requires per-round validation, or "" if
-// there is none.
+// roundComparisonKey returns the name of the setting that makes the experiment validate every
+// round. It returns "" if no setting does.
 func (x *Experiment) roundComparisonKey() string {
 	switch {
 	case x.StopEarly.Patience > 0:
@@ -103,9 +103,9 @@ func (t *trial) setUpValidator() (err error) {
 	return err
 }
 
-// validate returns the validation metrics of a model. The model has the parameters params, and was
-// produced in the round whose number is in the argument named made. It is evaluated on the
-// validation examples of the nodes that participate in the given round, which is a later one.
+// validate returns the validation metrics of the model with the given parameters. `made` is the
+// round that produced the model. `round` is a later round, whose nodes evaluate the model on their
+// validation examples.
 func (t *trial) validate(
 	ctx context.Context, made uint64, params []float32, round int,
 ) (_ stopping.Point, blind bool, err error) {
@@ -218,7 +218,7 @@ func (t *trial) selectFinalModel(ctx context.Context) error {
 	return nil
 }
 
-// checkComparison rejects invalid values of stop_early and release.
+// checkComparison rejects invalid values of the `stop_early` and `release` settings.
 func (x *Experiment) checkComparison() error {
 	if x.Release != "" && x.Release != job.ReleaseLast && x.Release != job.ReleaseBest {
 		return setting.Errorf("release", " is %.40q; expected last or best", x.Release)

@@ -15,9 +15,9 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// updateStore saves a round's updates to files if the round has Byzantine nodes. Their attack needs
-// all of the round's updates, including those that were sent before the run was interrupted. An
-// update is stored before it is sent, and kept until the next round.
+// updateStore saves a round's updates to files if the round has Byzantine nodes. These nodes
+// compute their attack from all of the round's updates, so the updates must survive an interruption
+// of the run. Each update is saved before it is sent, and kept until the next round.
 //
 // The files are not synced. They survive a process crash, but may be missing or fail their checksum
 // after a power cut. A nil store saves nothing.

@@ -80,8 +80,8 @@ func checkVariantSettings(s *choirv1.JobSpec) error {
 }
 
 // checkTask rejects a schema that fits no supported learning task, such as classification or
-// regression. It also rejects an alert or unsure threshold that does not apply to the schema's kind
-// of label.
+// regression. It also rejects the job's `alert` and `unsure` thresholds if they do not apply to
+// this kind of label.
 func checkTask(s *choirv1.JobSpec) error {
 	schema, err := jobspec.Schema(s)
 	if schema == nil || err != nil {
@@ -139,12 +139,12 @@ type fieldRange struct {
 	low, high float64
 }
 
-// checkRunnable checks the rules that Apply enforces for a job. If the inside argument is true, it
-// also validates the job's schema and network layers.
+// checkRunnable checks the rules that State.Apply enforces for a job. If `inside` is true, it also
+// validates the job's schema and network layers.
 //
-// From protocol version 2 on, Apply passes false. The rules for schemas and layers change between
-// versions of choir, so replicas with different versions could otherwise disagree about a log
-// entry.
+// From protocol version 2 on, Apply skips that validation. The rules for schemas and layers change
+// between versions of choir, so replicas with different versions could otherwise disagree about a
+// log entry.
 func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	if err := CheckName("job", s.Name); err != nil {
 		return err
@@ -221,9 +221,11 @@ func checkCapabilities(s *choirv1.JobSpec, d jobspec.Declared, settings ...capab
 	return nil
 }
 
-// checkSchemaSize rejects a schema that is too large to store even as a separate blob. A job whose
-// schema is stored in a blob keeps only an abridged schema (an outline) in its specification.
-// checkSchemaSize also rejects such a job if the outline or the blob's digest is malformed.
+// checkSchemaSize rejects a schema that exceeds the size limit.
+//
+// A large schema is stored in a separate blob. The job's specification then holds only the blob's
+// digest and an abridged schema. checkSchemaSize also returns an error if either of these is
+// malformed.
 func checkSchemaSize(s *choirv1.JobSpec) error {
 	switch {
 	case len(s.Schema) > jobspec.MaxSchema:
@@ -264,8 +266,8 @@ func checkReleaseSettings(s *choirv1.JobSpec) error {
 			"rows with unseen values", s.Unseen,
 			model.UnseenRefuse)
 	case s.Unseen != "" && !protocol.PredictionRules.In(s.Protocol):
-		// Older nodes cannot read a model that has the unseen setting, so the job must require a
-		// newer protocol.
+		// Older nodes cannot read a model that uses the `unseen` setting. A job with this setting
+		// must therefore require a newer protocol version.
 		return fieldError(s, "unseen", " is %s, which requires protocol version %d or later", s.Unseen,
 			protocol.PredictionRules.Version())
 	case s.Unseen != "" && !jobspec.Publishes(s):
@@ -311,8 +313,8 @@ const (
 	maxLargeAlgorithmBytes = 40 << 10
 )
 
-// checkTraining validates a job's algorithm, schema and examples settings. It does not interpret
-// the algorithm's settings; it only checks that they are valid JSON within the size limit.
+// checkTraining validates a job's `algorithm`, `schema` and `examples` settings. For `algorithm`,
+// it checks only that the value is valid JSON within the size limit.
 func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]fieldRange, error) {
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
 		return nil, jobspec.CheckLegacy(s, inside)
@@ -395,8 +397,9 @@ func checkWhere(where []*choirv1.LabelMatch) error {
 	return nil
 }
 
-// minRounds returns the minimum number of training rounds. It is 0 for a query, and for a job that
-// starts from an existing model, which it may release without training.
+// minRounds returns the minimum number of training rounds. It is 0 for a query. It is also 0 for a
+// job that starts from an existing model, because such a job may release that model without
+// training.
 func minRounds(s *choirv1.JobSpec) float64 {
 	if s.Start != nil || len(s.StartStatistics) > 0 || jobspec.IsQuery(s) {
 		return 0

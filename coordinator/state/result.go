@@ -8,8 +8,8 @@ import (
 )
 
 // Withheld returns the reason why no variant of the release was published, or "" if at least one
-// was. The quality gates compare each variant with the float32 model. The float32 variant therefore
-// fails only if its primary metric, such as the AUC, could not be computed.
+// was. It reports the reason for the float32 variant. That variant is the reference for the quality
+// gates, so it fails only if its primary metric, such as the AUC, could not be computed.
 func (r Release) Withheld() string {
 	for _, v := range r.Variants {
 		if v.Published {
@@ -71,7 +71,7 @@ func (s *State) SchemaNotes(j *Job) []string {
 		"schema; predictions use the old schema until a new run is released", r.Version)}
 }
 
-// Made returns the job's last release, published or not.
+// Made returns the job's last release, whether or not it was published.
 func (s *State) Made(j *Job) (Release, bool) {
 	if j.Release == 0 {
 		return Release{}, false

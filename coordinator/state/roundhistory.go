@@ -8,16 +8,16 @@ import (
 )
 
 // A recurring job never ends, so its oldest rounds are dropped from the state whenever a run
-// starts. The audit log keeps all of them.
+// starts. The audit log still records every round.
 
 // keepAttempts is the number of recent attempts that stay in Job.Rounds when a new run starts. It
 // is large enough for one run of a tree model with default settings, which has at most about 400
 // attempts.
 const keepAttempts = 512
 
-// dropOldRounds removes old attempts from j.Rounds, keeping at least the newest keepAttempts. It
-// also keeps every round whose model file the job still stores. The attempts at one round are
-// always kept or removed together.
+// dropOldRounds removes old attempts from j.Rounds. It keeps the newest attempts (at least
+// keepAttempts of them), and every round whose model file the job still stores. All attempts of a
+// round are kept or removed together.
 func (t *transition) dropOldRounds(j *Job) {
 	if !protocol.EndlessJobs.In(t.Speaks()) || len(j.Rounds) <= keepAttempts {
 		return

@@ -51,7 +51,8 @@ type Chance struct {
 	Loss     float64 // mean cross entropy of predicting the class frequencies, in nats
 }
 
-// ChanceOf returns the chance-level metrics for the labels y. For a binary label, classes is 1.
+// ChanceOf returns the chance-level metrics for the labels y. For a binary label, pass 1 as the
+// number of classes.
 func ChanceOf(y []float32, classes int) (c Chance) {
 	b := NewBaseline(classes)
 	for _, label := range y {

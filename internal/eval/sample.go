@@ -34,8 +34,8 @@ func (s Sample) MeanAboveZero(z float64) bool {
 }
 
 // meanBelowZero reports whether the mean is significantly below 0 in a one-sided t-test. The
-// significance level is the probability that a normal variable exceeds its mean by z standard
-// deviations. It returns false for fewer than three values.
+// significance level is given as a z-score; for example, z = 2 means about 2.3%. It returns false
+// for fewer than three values.
 func (s Sample) meanBelowZero(z float64) bool {
 	if s.Count < 3 || s.Sum >= 0 {
 		return false
@@ -78,8 +78,8 @@ func Quantile(values []float64, q float64) float64 {
 	return (values[int(at)] + values[int(math.Ceil(at))]) / 2
 }
 
-// UpperQuantile sorts the values in place and returns the smallest value such that more than a
-// fraction q of the values are less than or equal to it. values must not be empty.
+// UpperQuantile sorts the values in place and returns their q-quantile. If the quantile falls
+// between two values, it returns the larger one. The slice must not be empty.
 func UpperQuantile[T cmp.Ordered](values []T, q float64) T {
 	slices.Sort(values)
 	return values[min(int(q*float64(len(values))), len(values)-1)]

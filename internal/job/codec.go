@@ -17,16 +17,16 @@ const NoCodec = "none"
 // to the magnitude of the updates in each round.
 func HasCodec(s *fedavg.Settings) bool { return s.Compression.Codec == fedavg.CodecAdaptive }
 
-// SetsCompression reports whether the job sets any key in its compression section, other than
-// histograms. Such a job has chosen how its updates are quantised, so it does not get the adaptive
-// codec by default.
+// SetsCompression reports whether the job has any `compression` setting other than `histograms`.
+// Such a job has chosen how its updates are quantised, so it does not get the adaptive codec by
+// default.
 func (d *Description) SetsCompression() bool {
 	return d.Compression != fedavg.Compression{Histograms: d.Compression.Histograms}
 }
 
-// SetExactHistograms sets compression.histograms to "exact" for a tree model that leaves the key
-// empty. A job specification stores "exact" by omitting the key, so this restores the value in
-// settings that were read from a specification.
+// SetExactHistograms sets compression.histograms to "exact" if the model consists of trees and the
+// setting is empty. Call it on settings that were read from a job specification, because
+// specifications omit this setting when it is "exact".
 func SetExactHistograms(s *fedavg.Settings) {
 	if s.Architecture.Name == model.TreesName {
 		s.Compression.Histograms = cmp.Or(s.Compression.Histograms, family.ExactHistograms)
@@ -40,9 +40,9 @@ func IsPrivateAndMasked(s *fedavg.Settings) bool {
 	return s.Privacy.Protects() && mechanism.MasksOf(s.Privacy).On
 }
 
-// defaultsToCodec reports whether the job should get adaptive quantisation (the adaptive codec) by
-// default. d.Rounds must already be set. Pass true for had if an earlier version of the job used
-// the codec. The job then keeps the codec even if it saves no network traffic.
+// defaultsToCodec reports whether the job should use adaptive quantisation (the adaptive codec) by
+// default. d.Rounds must already be set. If `had` is true, an earlier version of the job used the
+// codec, and the job keeps it even if it saves no network traffic.
 func (d *Description) defaultsToCodec(had bool) bool {
 	// The codec saves no traffic in a masked job with only one round. Uploads are not smaller,
 	// because the first masked updates of a run are always sent at full precision. Downloads are

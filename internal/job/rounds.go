@@ -19,10 +19,9 @@ func DefaultRounds(p fedavg.Privacy) uint64 {
 	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
 }
 
-// runsPerBudget shortens the runs of a recurring private job. By default, each run has the usual
-// number of rounds divided by this value. Short runs are enough, because each run continues from
-// the last release. They also need less noise, because all runs that read a row share that row's
-// privacy budget.
+// A recurring private job divides the default number of rounds per run by runsPerBudget. Short runs
+// are enough, because each run continues from the last release. All runs that read a row share that
+// row's privacy budget, so fewer rounds also mean less noise.
 const runsPerBudget = 10
 
 // trainingLength is the default training length of a job that does not set rounds.
@@ -57,9 +56,9 @@ func lengthFor(schema *schemas.Schema, p fedavg.Privacy) trainingLength {
 // rounds. It uses the defaults in l, unless the model family, such as trees, has its own.
 func (d *Description) completeLength(b Basis, l trainingLength) {
 	f, protection := d.FamilyPart(), mechanism.Of(d.Privacy).Part
-	// The model family's default length relies on early stopping, so use it only if nodes send
-	// evaluations. Otherwise the job would be rejected because of a stop_early setting that the
-	// user never wrote.
+	// Use the model family's default number of rounds only if nodes send evaluations. That default
+	// includes early stopping, which needs evaluations. Without them, the job would be rejected for
+	// a stop_early setting that the user never wrote.
 	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
 		l = trainingLength{rounds: f.UsualRounds, patience: f.Patience}
 	}
@@ -69,9 +68,9 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	case recurs && !protection.Has(capability.Rereading):
 		l.rounds /= runsPerBudget
 	case recurs && f.Has(capability.Gradients) && !f.Has(capability.Deltas):
-		// This recommender combines a network with item counts, and rebuilds the counts in the
-		// first round of each run. That round is identified by its number, so all runs must have
-		// the same length and cannot stop early.
+		// This recommender combines a network with item counts. It rebuilds the counts in the first
+		// round of each run, and recognises that round by its number. All runs must therefore have
+		// the same number of rounds, and cannot stop early.
 		l = trainingLength{rounds: FixedRounds}
 	}
 	d.Rounds = l.rounds

@@ -38,16 +38,21 @@ func (n regressionTask) interval(row []float32) (low, high float64) {
 	return n.stats.Value(min(row[1], row[2])), n.stats.Value(max(row[1], row[2]))
 }
 
-// Indices into Evaluation.Sums for a numeric label. Each entry is a sum over all examples.
+// Indices into Evaluation.Sums for a numeric label. Each entry is a sum over all examples. In
+// order, the entries sum:
 //
-// The first four entries are absolute errors, squared errors, labels (minus their mean) and squared
-// labels. They are measured in a unit that is the label's standard deviation rounded up to a power
-// of two, so that the sums work for labels of any magnitude. The fifth entry is the exponent of
-// that power of two.
+//   - the absolute errors
+//   - the squared errors
+//   - the labels, minus their mean
+//   - the squares of those centred labels
+//   - the exponent of the scale (see below)
+//   - the number of prediction intervals
+//   - the number of intervals that contain the true label
+//   - the widths of the intervals
 //
-// The last three entries are the number of prediction intervals, the number of intervals that
-// contain the true label, and the intervals' widths. sumIntervals is also used for the remainders
-// of the squared errors; see remainders.go.
+// Errors and labels are divided by a scale, so that the sums work for labels of any magnitude. The
+// scale is the label's standard deviation, rounded up to a power of two. The sumIntervals entry
+// also stores the remainders of the squared errors; see remainders.go.
 const (
 	sumAbsErrors = iota
 	sumSquares
@@ -64,7 +69,7 @@ const (
 	errorGrid        = 1 << 20 // errors and labels are summed in units of 2^-20
 	squareGrid       = 1 << 14 // squares are summed in units of 2^-14
 	maxError         = 1 << 6  // errors are capped at this many standard deviations
-	exponentBias     = 1 << 10 // added to the exponent in sumExponents to keep it positive
+	exponentBias     = 1 << 10 // keeps the exponents in sumExponents positive
 	correctTolerance = .2      // maximum relative error of a prediction that counts as correct
 )
 
@@ -171,8 +176,8 @@ func meanOf(e *model.Evaluation, sum int) float64 {
 	return float64(e.Sums[sum]) / float64(e.Examples)
 }
 
-// toLabelUnit converts x to millionths of the label's original unit. x is in the scale that the
-// evaluation uses for errors, which is the label's standard deviation rounded up to a power of two.
+// toLabelUnit converts x from the evaluation's internal unit to millionths of the label's original
+// unit. The internal unit is the label's standard deviation, rounded up to a power of two.
 func toLabelUnit(e *model.Evaluation, x float64) int64 {
 	if len(e.Sums) != numberSums || e.Examples == 0 {
 		return Unknown
@@ -201,13 +206,13 @@ func rSquared(e *model.Evaluation) int64 {
 	return int64(math.RoundToEven(max(1-share, -1e6) * 1e6))
 }
 
-// Score computes the metrics that Figures lists, for the given outputs and labels.
+// Score computes the regression metrics (see Figures) from the given outputs and labels.
 func (n regressionTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(n, outputs, y)
 }
 
-// Within compares the RMSEs. The tolerance is relative: the variant's RMSE may be up to 1 +
-// ppm/10^6 times the reference's.
+// Within reports whether the variant's RMSE exceeds the reference's RMSE by at most `ppm` parts per
+// million.
 func (regressionTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if len(reference.Sums) != numberSums || len(variant.Sums) != numberSums {
 		return false

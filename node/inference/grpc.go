@@ -303,8 +303,8 @@ func floats[T int32 | uint32 | float32](x []T) []float64 {
 	return out
 }
 
-// message returns the gRPC response. If the raw argument is true, the outputs are sent as raw
-// bytes. Callers set it if the request's inputs were raw bytes.
+// message returns the gRPC response. If `raw` is true, the outputs are sent as raw bytes. Callers
+// choose this format if the request's inputs were raw bytes.
 func (a *inferReply) message(raw bool) *inference.ModelInferResponse {
 	out := &inference.ModelInferResponse{
 		ModelName: a.release.model.Name, ModelVersion: strconv.FormatUint(a.release.version, 10),

@@ -30,9 +30,9 @@ type histories struct {
 
 	mu       sync.Mutex        // guards the fields below
 	holdings *schemas.Holdings // the items that each customer has; nil until first loaded
-	table    *store.Store      // table that holdings was loaded from, or nil
-	revision uint64            // table revision that holdings reflects
-	limit    int               // value of maxRows when holdings was loaded
+	table    *store.Store      // table that the cached items came from, or nil
+	revision uint64            // table revision that the cached items match
+	limit    int               // row limit that applied at the last load
 }
 
 // tableLock keeps a table consistent with the customer histories that recommenders hold in memory.
@@ -126,8 +126,8 @@ func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}
-	// Wait for any write in progress. A write stores a row in the table first and in h.holdings
-	// afterwards, and a reload must not run between those two steps.
+	// Wait for any write in progress. A write stores a row first in the table and then in the
+	// in-memory cache (h.holdings). A reload must not run between those two steps.
 	h.lock.Lock()
 	defer h.lock.Unlock()
 	if h.fresh() {
@@ -148,9 +148,9 @@ func (h *histories) read() error {
 	return nil
 }
 
-// complete prepares a recommender's input rows. If a row has no list of past items, complete looks
-// them up for the row's customer. It also fills in a missing time. For each row, it returns all the
-// items that the customer already has.
+// complete fills in the missing parts of a recommender's input rows. If a row has no list of past
+// items, the list is looked up by customer. A missing time is set to the current time. The result
+// lists, for each row, all items that the customer already has.
 func (h *histories) complete(
 	rows []schemas.Row, now time.Time, warnings *predictor.Warnings,
 ) (has [][]int32, err error) {
@@ -174,9 +174,9 @@ func (h *histories) complete(
 	return has, nil
 }
 
-// applyStored updates the customer histories in memory with rows that the server has just written
-// to the table, which avoids a full reload. The own argument is the table's schema. The before
-// argument is the table's revision prior to the write.
+// applyStored adds rows that the server has just written to the customer histories in memory. This
+// avoids a full reload. `own` is the table's schema, and `before` is the table's revision before
+// the write.
 func (h *histories) applyStored(
 	table *store.Store, own *schemas.Schema, taken store.Taken, before uint64,
 ) {

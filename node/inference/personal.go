@@ -20,9 +20,10 @@ const (
 )
 
 // personalAdjuster returns a function that converts the federated model's outputs into those of the
-// personal model. It returns nil if the request should use the federated model. That includes
-// requests with the single "features" tensor, for which the rows argument is nil, because a
-// personal model needs the individual columns.
+// personal model. It returns nil if the request should use the federated model.
+//
+// A personal model needs the individual columns. A request that sends only a "features" tensor
+// (`rows` is nil) therefore always uses the federated model.
 func (s *Server) personalAdjuster(
 	reply *inferReply, req *inferRequest, rows []schemas.Row,
 ) (func(outputs []float32), error) {

@@ -12,8 +12,8 @@ import (
 	"weak"
 )
 
-// leaves is an immutable vector of log records, stored in chunks. Records are kept permanently but
-// rarely read again, so full chunks are compressed.
+// leaves is an immutable vector of log records, stored in chunks. Full chunks are compressed,
+// because records are kept permanently but rarely read again.
 type leaves struct {
 	full []*packedChunk
 	last [][]byte

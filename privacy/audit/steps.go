@@ -27,10 +27,10 @@ func (r *RoundSteps) visit(v visitor) {
 	list(v, &r.Steps, v.int)
 }
 
-// setSteps checks a RoundSteps record. The record must come before the round's first update, and
-// its quantisation step sizes must be close to the previous ones. In a masked job, the previous
-// round may have recorded no step sizes. For such a job, setSteps checks only that the new sizes
-// are within the allowed range.
+// setSteps checks a record of a round's quantisation step sizes. The record must come before the
+// round's first update. The sizes must be within the allowed range, and close to those of the
+// previous round. A masked job is exempt from the comparison, because its previous round may have
+// recorded no sizes.
 func (h *history) setSteps(r *RoundSteps) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {

@@ -18,11 +18,10 @@ type LeftOut struct {
 // ReadKeys, and the order of the nodes does not matter. Each group gets the weakest privacy
 // requirements (Terms) that satisfy the job and all members. Nodes are placed in this order:
 //
-//   - Each list of names in the fixed argument is a fixed group. It is formed with exactly those
-//     members or not at all.
+//   - Each list of names in `fixed` becomes a group with exactly those members, or no group at all.
 //   - Nodes that pin each other as trusted peers are kept together. A node that pins no peers stays
 //     with the nodes that pin it.
-//   - The other nodes are sorted by a hash of job and name, and split into as few evenly sized
+//   - The other nodes are sorted by a hash of job and node name, and split into as few evenly sized
 //     groups as possible. The same nodes therefore form the same groups in every round. Shuffling
 //     them would give a coordinator more sums to subtract from each other.
 //   - Each remaining node joins a group if the enlarged group still meets the requirements of all
@@ -74,20 +73,20 @@ type candidate struct {
 	// id is the first 8 bytes of the node's key fingerprint. Other nodes use this prefix to report
 	// that they have pinned this node.
 	id uint64
-	// fixedSet lists the members of the node's fixed set, if they must all be placed in the same
-	// group. former lists the members of the node's previous fixed set, from before an operator
+	// `fixedSet` lists the members of the node's fixed set, if they must all be placed in the same
+	// group. `former` lists the members of the fixed set that the node had before an operator
 	// regrouped the job.
 	fixedSet, former []*candidate
-	// hidden is true if this node has not reported on its rows without masking, but some other
-	// nodes have (see Sets.Plain). A coordinator could subtract their reports from a sum, so those
-	// nodes do not help to hide this node's values.
+	// hidden is true if this node has never sent an unmasked report, but other nodes have (see
+	// Sets.Plain). Those other nodes do not help to conceal this node's values in a sum, because a
+	// coordinator could subtract their unmasked reports.
 	hidden bool
 }
 
 func byOrder(x, y *candidate) int { return bytes.Compare(x.order[:], y.order[:]) }
 
-// distrusts reports whether the node c must treat the node o as a possible colluder. This is the
-// case if c pins trusted peers and o is not among them.
+// distrusts reports whether node c must treat node o as a possible colluder. That is so if c has a
+// list of trusted (pinned) peers, and o is not on it.
 func (c *candidate) distrusts(o *candidate) bool {
 	if !c.pinned || c == o {
 		return false
@@ -146,9 +145,9 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 	return all
 }
 
-// keepFixed forms one group for each list of names in the fixed argument. If a listed node is
-// absent, or the group's size is not allowed, the other nodes of that list are excluded from the
-// round. keepFixed returns the nodes that are in none of the lists.
+// keepFixed forms one group from each list of node names in `fixed`. If a listed node is absent, or
+// the list has too few or too many nodes, the whole list is excluded from the round. keepFixed
+// returns the nodes that are in none of the lists.
 func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate {
 	free := byName(all)
 	for _, names := range fixed {
@@ -231,8 +230,8 @@ func join(groups []*draftGroup, c *candidate) bool {
 type draftGroup struct {
 	job     Terms
 	members []*candidate
-	// demands[i] holds the privacy requirements of members[i]. If that node pins trusted peers, its
-	// number of colluders is increased by one for each member that it has not pinned.
+	// demands[i] holds the privacy requirements of members[i]. If that node pins trusted peers, it
+	// counts every member that it has not pinned as an extra colluder.
 	demands []Terms
 }
 

@@ -45,8 +45,8 @@ type FederationConfig struct {
 	Coordinators int
 	Schema       *schemas.Schema
 	Parts        []datasets.Parts // one entry per node, with that node's data
-	// WriteCSV writes rows from Parts to the file that a node imports. If it is nil,
-	// readers.WriteCSV is used, which cannot write text columns.
+	// WriteCSV writes a node's rows to the CSV file that the node imports. If this field is nil,
+	// the default is readers.WriteCSV, which cannot write text columns.
 	WriteCSV  func(w io.Writer, rows []schemas.Row) error
 	Heartbeat time.Duration // Raft heartbeat; 0 means the value in coordinator.DefaultConfig
 	// BatchUpdates is the maximum number of updates that a coordinator commits together. 0 means
@@ -63,7 +63,7 @@ type FederationConfig struct {
 	// it is nil, time.Now is used.
 	Now         func() time.Time
 	Coordinator coordinator.Observer
-	// Node returns the observer for the named node. It may be nil.
+	// Node returns the observer for the named node. This field may be nil.
 	Node func(name string) node.Observer
 
 	// Deployed simulates a long-lived deployment, in which the clock (Now) may advance by years.
@@ -71,10 +71,13 @@ type FederationConfig struct {
 	// Node.Handler, and reject a new release if it performs worse on their rows.
 	Deployed bool
 
-	// The following fields are for experiments. Names lists the nodes, which get their training
-	// examples from Lab instead of Parts. If Algorithm is not nil, nodes and coordinators use it
-	// instead of the job's algorithm. Available reports whether a node can participate in a round.
-	// If Available is nil, all nodes can participate.
+	// The following fields are for experiments:
+	//
+	//   - `Names` lists the nodes.
+	//   - `Lab` supplies their training examples, in place of the `Parts` field.
+	//   - `Algorithm`, if not nil, replaces the job's algorithm on nodes and coordinators.
+	//   - `Available` reports whether a node can participate in a round. If it is nil, all nodes
+	//     can.
 	Names     []string
 	Lab       node.Simulation
 	Algorithm jobspec.Builder

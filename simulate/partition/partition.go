@@ -51,10 +51,10 @@ type Sized interface {
 // Distorter is a Partitioner that also modifies each node's feature values.
 type Distorter interface {
 	Partitioner
-	// Distort modifies the feature values of a node's examples in place. The node argument ranges
-	// from 0 to nodes-1. Before each local training, Distort receives a copy of all the node's
+	// Distort modifies the feature values of one node's examples in place. `node` is the node's
+	// index, starting at 0. Before each local training, Distort receives a copy of all the node's
 	// examples, in the order that Divide returned them. It must make the same changes every time.
-	// The seed of rng differs between nodes, but is the same in every call for one node.
+	// Each node's rng has its own seed, which is the same in every call.
 	Distort(node, nodes int, values []float32, rng *rand.Rand)
 }
 
@@ -124,7 +124,7 @@ func (IID) Divide(x Examples, nodes int, rng *rand.Rand) ([][]int32, error) {
 	return splitEvenly(shuffled(len(x.Labels), rng), nodes), nil
 }
 
-// errNoLabels is returned by partitions that require class labels if the examples have none.
+// errNoLabels is returned if a partition needs class labels but the examples have none.
 var errNoLabels = setting.At("kind",
 	errors.New("this kind of partition requires a label with at least two classes; use another "+
 		"kind, such as iid, natural, column or quantity-dirichlet"))

@@ -1,6 +1,6 @@
-// Package attempt defines ID, which identifies one attempt at one round of a job. Packages
-// presence, intake and rounds use ID as a map key, because the protobuf message choirv1.RoundKey
-// cannot be one.
+// Package attempt defines ID, which identifies one attempt at one round of a job. Unlike the
+// protobuf message choirv1.RoundKey, an ID can be used as a map key. The packages `presence`,
+// `intake` and `rounds` use it that way.
 package attempt
 
 import (

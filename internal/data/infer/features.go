@@ -10,11 +10,11 @@ import (
 
 // Thresholds on the fraction of the label's variance that a single column explains.
 const (
-	// An id column that explains less than this fraction is ignored, because it would only
-	// cause overfitting.
+	// Ignore an id column that explains less than this fraction of the label's variance, because it
+	// would only cause overfitting.
 	minExplained = .02
-	// In classification, a column that explains more than this fraction causes a warning about
-	// label leakage.
+	// In classification, warn of label leakage if a column explains more than this fraction of the
+	// label's variance.
 	leakShare = .7
 	// In regression, the threshold for the leakage warning is higher, because strong predictors are
 	// often legitimate.
@@ -50,8 +50,8 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	bare := !slices.ContainsFunc(others,
 		func(p *profile) bool { return p.ignored == "" && !p.oneDay })
 	for _, p := range d.columns {
-		// The column that assigns rows to nodes can become a feature only in a draft for several
-		// nodes (choir try), which is when keepsValues is set.
+		// The column that assigns rows to nodes can become a feature only if the schema is drafted
+		// for several nodes, as in `choir try`. d.keepsValues is true in that case.
 		if p.namesNodes && d.keepsValues && !p.owner {
 			p.listNodes(d.rows)
 		}
@@ -61,8 +61,8 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 		case p.hasPhrases():
 			p.asText()
 			out.ignore(Ignored{p.name, "the column contains short texts, which may be names", &p.column})
-		// Suggest a definition with which the user could include the ignored column, but only if
-		// that definition lists none of the column's values.
+		// Suggest a column definition that the user can add to include this ignored column. Do so
+		// only if the definition would not list any of the column's values.
 		case p.optional && p.column.Categories == nil:
 			out.ignore(Ignored{p.name, p.ignored, &p.column})
 		default:
@@ -81,16 +81,17 @@ func (p *profile) hasPhrases() bool {
 		!p.numbers && 2*p.digits < p.values && 2*p.blanks >= p.values
 }
 
-// listNodes turns the column that assigns rows to nodes into a feature, if it names a small number
-// of shops. A local model is implicitly specific to its shop. To predict equally well, the
-// federated model needs the shop as an input.
+// listNodes handles the column that says which shop (node) each row belongs to. If there are only a
+// few shops, it makes this column a feature. Each local model is specific to its shop, so the
+// federated model needs to know the shop to predict equally well.
 func (p *profile) listNodes(rows int) {
 	const maxShops, rowsPerShop = 100, 10
 	shops := len(p.words)
 	plain := schemas.Readable(p.name) && p.unusable == "" && !p.lists && !p.booleans && !p.rounded
 	few := shops > 1 && shops <= min(maxShops, rows/rowsPerShop)
 	if !p.aboutPeople() && plain && few && p.asCategory(rows) {
-		// Use the column, and make it an open category so that shops that join later are accepted.
+		// Use the column as a feature. Let it accept unlisted values (an open category), because
+		// more shops may join later.
 		p.ignored, p.column.Open = "", true
 		p.note = joinNotes("the column identifies each row's node, so that models can distinguish "+
 			"the nodes",
@@ -98,8 +99,8 @@ func (p *profile) listNodes(rows int) {
 	}
 }
 
-// choose marks the column as ignored if it is unlikely to be a useful feature. If the file has no
-// usable features other than ids, the second argument is false, and even weak columns are kept.
+// choose marks the column as ignored if it is unlikely to be a useful feature. `enough` is false if
+// the file has no usable features other than ids. In that case even weak columns are kept.
 func (p *profile) choose(explained float64, enough bool, when *profile) {
 	switch kind := p.column.Kind; {
 	case p.ignored != "":
@@ -134,8 +135,9 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", p.name, text))
 }
 
-// timeColumn chooses the schema's time column. It prefers dates that vary, then a constant date,
-// then times of day without a date. Ties go to the first column with the fewest missing values.
+// timeColumn chooses the schema's time column. In order of preference, this is a column with
+// varying dates, with a constant date, or with only times of day. Among equally good columns, it
+// chooses the one with the fewest missing values, and then the first.
 func (d *drafter) timeColumn() (best *profile) {
 	for _, p := range d.columns {
 		if p.column.Kind == schemas.Time && p.ignored == "" &&

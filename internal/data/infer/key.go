@@ -7,13 +7,17 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A draft for a single file suggests a key but does not apply it. If the ids restart in each
-// export, a key would make later imports overwrite unrelated rows. A draft for the files of several
-// nodes does apply a key, under the stricter rules of setKey.
+// A schema that is drafted from a single file only suggests key columns. Setting them would be
+// unsafe: if the ids restart in each export, later imports would overwrite unrelated rows. A schema
+// that is drafted from the files of several nodes does get key columns, under the stricter rules of
+// setKey.
 
-// suggestKey returns the columns that seem to identify a row, or nil if there are none. The
-// candidates are an id, an id with a line number or item, and the customer, time and item of an
-// interaction log.
+// suggestKey returns the columns that seem to identify a row, or nil if there are none. It tries
+// these candidates in order:
+//
+//   - an id column by itself
+//   - an id column together with a line number or item column
+//   - in an interaction log, the customer, time and item columns together
 func (d *drafter) suggestKey(s *schemas.Schema) []string {
 	if d.rows < fewRows {
 		return nil
@@ -65,9 +69,9 @@ func (d *drafter) mayBeKey(p *profile, s *schemas.Schema) bool {
 	return with.Validate() == nil
 }
 
-// identifying checks whether the columns together identify a row, and if so returns their names. It
-// returns nil if two rows are known to have equal values in all of the columns. For several
-// columns, or for a column with very many values, only the sample is checked.
+// identifying returns the names of the columns if their combined values are unique in each row. It
+// returns nil if it finds two rows with the same values. For several columns, or for a column with
+// very many values, it checks only a sample of the rows.
 func identifying(columns []*profile) (names []string) {
 	if len(columns) == 1 && !columns[0].unique {
 		return nil

@@ -34,13 +34,12 @@ func RenamedColumnsError(s *schemas.Schema, absent []int, unknown, header []stri
 		AliasHint(s, absent, unknown, header))
 }
 
-// AliasHint returns a hint for a file whose columns seem to have been renamed. It pairs each schema
-// column that the file lacks with the file's most similar unknown column, and suggests adding that
-// name as an alias. The pairing is a guess, so the hint also names the missing columns that were
-// not paired.
+// AliasHint returns a hint for a file whose columns seem to have been renamed. For each missing
+// column, it finds the unknown column with the most similar name, and suggests that name as an
+// alias. These matches are guesses, so the hint also lists the missing columns that got no match.
 //
-// If several names are equally similar, required columns are preferred. Remaining ties go to
-// columns that have the same neighbours in the file's header as in the schema. The header may be
+// If several matches are equally good, required columns are preferred. Any remaining tie goes to
+// the column that has the same neighbours in the file's header as in the schema. The header may be
 // nil.
 func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string {
 	const limit = 5
@@ -75,8 +74,8 @@ func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string
 	return strings.Join(hints, "; ")
 }
 
-// neighbours compares the left and right neighbours of the named column in the file's header with
-// those of column k in the schema. It returns how many of the two match.
+// neighbours compares two columns: the named column in the file's header, and column k in the
+// schema. It returns the number of sides (0, 1 or 2) on which they have the same neighbour.
 func neighbours(s *schemas.Schema, k int, header []string, name string) (n int) {
 	at := slices.Index(header, name)
 	for _, side := range []int{-1, 1} {

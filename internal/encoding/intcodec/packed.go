@@ -13,9 +13,9 @@ import (
 // Int is the type of integers that can be packed.
 type Int interface{ ~int32 | ~int64 }
 
-// CheckWidth validates the number of bytes per integer (width) of a packed vector. It returns an
-// error if a smaller width would hold all the integers, or if one of them does not fit in T. Pass
-// the result of Unpack for that vector as bits.
+// CheckWidth validates the width of a packed vector, in bytes per integer. It returns an error if a
+// smaller width would hold all the integers, or if an integer does not fit in T. `bits` must be the
+// value that Unpack returned for the vector.
 func CheckWidth[T Int](width int, bits uint64) error {
 	if width > 1 && bits>>(8*(width-1)-1) == 0 {
 		return fmt.Errorf("integers are encoded in %d bytes each; expected the smallest width that "+
@@ -27,9 +27,9 @@ func CheckWidth[T Int](width int, bits uint64) error {
 	return nil
 }
 
-// BitUnion returns a bit mask that is just wide enough for the largest of some packed integers,
-// without unpacking them. body must hold an even number of four-byte integers. The mask has the
-// same highest set bit as the result of Unpack, but the lower bits may differ.
+// BitUnion returns an upper bound on the magnitudes of packed integers, without unpacking them. The
+// bound has the same highest set bit as the result of Unpack, but the lower bits may differ. `body`
+// must hold an even number of four-byte integers.
 func BitUnion(body []byte) uint64 {
 	// Bit i of edges is set if bits i and i+1 differ in some integer. The highest such position
 	// shows where the sign extension starts.

@@ -24,7 +24,7 @@ type Assessment struct {
 	// Live is the value of the metric over the latest three days that have data. It is nil if no
 	// node has reported a value recently.
 	Live         *choirv1.Figure
-	Rows         uint64 // number of rows that Live is based on
+	Rows         uint64 // number of rows used to compute the `Live` field
 	Nodes        uint32
 	Degradations []Degradation
 }
@@ -46,9 +46,9 @@ const (
 	liveDays   = 3
 )
 
-// Assess combines the daily values of a live metric that the nodes have reported, and detects drops
-// in model quality. The metric argument identifies the metric. If hasValue is true, that argument
-// also holds the value measured at release, and the live values are compared with it as well.
+// Assess combines the nodes' daily values of the given live metric, and detects drops in model
+// quality. If hasValue is true, `metric` includes the value that was measured at release. Assess
+// then also compares the live values with that value.
 func Assess(
 	metric *choirv1.Figure, hasValue bool, today uint32, nodes []NodeReport,
 ) (a Assessment) {
@@ -223,9 +223,9 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 		t := newSpanTest(metric.Key, recent, i)
 		if c, found := t.testFleet(); found {
 			now := valueOf(metric.Key, c.baseline+c.last)
-			// The alert is displayed next to the current live metric. If that metric is worse than
-			// the value that the test found, quote it in the alert, so that users see the same
-			// number in both places.
+			// If the current live metric is worse than the value that the test found, quote the
+			// live metric in the alert. The alert is displayed next to that metric, so users then
+			// see the same number in both places.
 			if badness(metric.Key, live) > c.baseline+c.last {
 				now = live
 			}

@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// digests returns the digests of the float32 tensors in the model file, keyed by tensor name, for
-// use by checkUntied. It skips tensors with a single value. If the model has no tensors that stay
-// on the node (personal tensors), there is nothing to check and the map is empty.
+// digests returns the digest of each float32 tensor in the model file, keyed by tensor name. It
+// skips tensors with a single value. The digests are needed only to check that personal tensors
+// stay on the node (see checkUntied), so the map is empty if the model has none.
 func (s *Session) digests() (map[string]string, error) {
 	all := map[string]string{}
 	if len(s.model.External.Personal) == 0 {
@@ -37,10 +37,9 @@ func (s *Session) digests() (map[string]string, error) {
 	return all, nil
 }
 
-// checkUntied returns an error if training made a tensor that is sent to the coordinators identical
-// to a personal tensor, which must stay on the node. This happens if the trainer ties the two
-// weights without declaring it. The before argument holds the tensors' digests from before
-// training.
+// checkUntied returns an error if training copied a personal tensor, which must stay on the node,
+// into a tensor that is sent to the coordinators. This happens if the trainer ties the two weights
+// without declaring it. `before` holds the tensors' digests from before training.
 func (s *Session) checkUntied(before map[string]string) error {
 	after, err := s.digests()
 	personal, own := s.model.External.Personal, map[string]string{}

@@ -30,12 +30,12 @@ func sumNormFactor(weights []uint64) float64 {
 	return math.Sqrt(float64(sum) * math.Sqrt(float64(squares)))
 }
 
-// NextSteps returns the quantisation steps for compressing the next round's masked updates, one
-// step per vector. It returns nil if the round's vectors are never compressed (see Rotates).
+// NextSteps returns the quantisation step sizes for the next round's masked updates, one per
+// vector. It returns nil if the round's vectors are never compressed (see Rotates).
 //
-// Call it once per group, with the group's sum and the weights of the nodes in that sum. Pass nil
-// as next for the first group, and the previous result for each later group. For each vector, the
-// final result holds the largest step that any group needs.
+// Call it once for each group of nodes, with the group's sum and the weights of the nodes in that
+// sum. The `next` argument is the result of the previous call, or nil in the first call. For each
+// vector, the final result holds the largest step size that any group needs.
 func (r Round) NextSteps(next []int32, sum *fedavg.Sum, weights []uint64) (all []int32) {
 	if !r.Rotates() {
 		return nil

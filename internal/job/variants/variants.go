@@ -22,10 +22,10 @@ type Builder struct {
 	Spec   *choirv1.JobSpec
 	Float  *model.Model
 	Public []float32 // features of the public rows for training a student; may be nil
-	// TeacherOutputs is set if the student should learn from a separate teacher model rather than
-	// from Builder.Float. It holds the teacher's outputs for the public rows, in the format of
-	// compress.DistilAnswers. Unless the job specifies a student, the student then has the
-	// architecture of Builder.Float.
+	// TeacherOutputs holds a separate teacher model's outputs for the public rows, in the format of
+	// compress.DistilAnswers. If it is set, the student learns from these outputs instead of from
+	// the float32 model (Builder.Float). The student's architecture then defaults to that of the
+	// float32 model.
 	TeacherOutputs []float32
 	// TeacherItems is an alternative to TeacherOutputs for recommenders. It holds the teacher's top
 	// items for each public row, and may be nil.
@@ -35,7 +35,8 @@ type Builder struct {
 	student *model.Model // nil until the student has been built
 }
 
-// Build builds the named variant. Build float32 first, and the student before its int8 form.
+// Build builds the named variant. The caller must build the float32 variant first, and must build
+// the student before the int8 student.
 func (c *Builder) Build(ctx context.Context, name string) (m *model.Model, err error) {
 	if name == model.VariantFloat32 {
 		return c.Float, nil

@@ -136,7 +136,8 @@ func flush(path string) error {
 }
 
 // SyncDir only checks that the directory exists, because Windows has no documented way to sync a
-// directory. Instead, Rename writes through to disk, and syncing a new file makes its name durable.
+// directory. File names become durable in other ways: Rename writes through to disk, and syncing a
+// new file also saves its name.
 func SyncDir(path string) error {
 	_, err := os.Stat(path)
 	return err

@@ -13,7 +13,7 @@ import (
 func File(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err == nil {
-		err = cmp.Or(Overwrite(f), f.Close(), os.Remove(path)) // all three run, even if one fails
+		err = cmp.Or(Overwrite(f), f.Close(), os.Remove(path)) // all three calls run, even if one fails
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("destroy %s: %w", path, err)

@@ -27,7 +27,8 @@ type Parts struct {
 	Nodes float64 `json:"nodes_seconds"` // time until the nodes' updates were stored
 	// time for aggregation, the model update and commits
 	Coordinator float64 `json:"coordinator_seconds"`
-	// Steps splits the time in Nodes by secure aggregation step. It is set only for masked rounds.
+	// Steps breaks down the time spent waiting for nodes, with one entry for each step of secure
+	// aggregation. It is set only for masked rounds.
 	Steps []Step `json:"steps,omitempty"`
 }
 
@@ -37,11 +38,11 @@ type Step struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// Straggler is the last node that a round waited for.
+// Straggler describes the slowest node of a round, which the round had to wait for.
 type Straggler struct {
 	Node    string  `json:"node"`
 	Others  uint32  `json:"others,omitempty"` // number of other nodes that took equally long
-	Seconds float64 `json:"seconds"`          // time waited after all other nodes had finished
+	Seconds float64 `json:"seconds"`          // extra time spent waiting for this node
 	Missed  bool    `json:"missed,omitempty"` // no update was received
 }
 
@@ -145,10 +146,10 @@ type attemptTotals struct {
 	earlierRuns      bool   // some of the attempts belong to earlier runs of the job
 	parts            Parts
 	between, unknown float64
-	// waited maps each node to the total number of seconds that attempts waited for that node
-	// alone.
+	// waited holds the total delay, in seconds, that each node caused by being the last to finish
+	// an attempt.
 	waited map[string]float64
-	// waits maps each node to the number of attempts that waited for that node alone.
+	// waits counts how often each node delayed an attempt by being the last to finish.
 	waits   map[string]int
 	slowest string
 }

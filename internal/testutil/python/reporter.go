@@ -1,10 +1,11 @@
 package python
 
 // Reporter is a trainer script for testing custom metrics. It implements the trainer protocol
-// directly and does not read the node's data. With n = partition-id + 1 (from the node's settings),
-// it reports n examples and a metric "f1" equal to n times the job setting "factor". Only the node
-// with n = 1 also reports a metric named "alone". The script does not report how many predictions
-// were correct.
+// directly and does not read the node's data.
+//
+// Let n be the node's "partition-id" setting plus 1. The script reports n examples, and a metric
+// "f1" that equals n times the job's "factor" setting. If n is 1, it also reports a metric named
+// "alone". It does not report how many predictions were correct.
 const Reporter = `
 import choir, json, socket, sys
 if "--save" in sys.argv:

@@ -31,9 +31,9 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	return hashed, c.Encode(rows)
 }
 
-// compareHashed trains the default model on hashed n-grams and measures the best model's gain over
-// it. The hashed model is never selected as the best, because the job must use the schema that the
-// user asked for.
+// compareHashed trains the default model on hashed n-grams instead of a text encoder. It then
+// measures how much better the best model is. The hashed model is only for comparison and is never
+// selected, because the job must use the schema that the user asked for.
 func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 	one := candidate{name: hashedName, job: job.Defaults()}
 	m, err := runTrial(ctx, c, f, one)

@@ -111,7 +111,8 @@ func (r *graphReader) widthOf(in onnxfile.Value) int {
 	return 1
 }
 
-// input returns the value of a graph input that reads consecutive columns, starting at position at.
+// input returns the value of a graph input. The input reads consecutive columns, starting at index
+// `at`.
 func (r *graphReader) input(in onnxfile.Value, at int, byName bool) (value, error) {
 	v, end := value{rank: 2}, at+r.widthOf(in)
 	if len(in.Shape) > 2 || end > len(r.columns) ||

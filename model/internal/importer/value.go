@@ -19,8 +19,8 @@ type value struct {
 	floats []float32
 	ints   []int64
 
-	// For a value that is not a constant, layer is the layer that computes it, and indices holds
-	// the position of each element in that layer's output.
+	// These two fields are used if the value is not a constant. `layer` computes the value, and
+	// `indices` holds the position of each element in that layer's output.
 	layer   *layer
 	indices []int32
 
@@ -46,9 +46,9 @@ func size(shape []int) int {
 	return n
 }
 
-// chargeBudget enforces the import's memory limit. *room is the number of elements that may still
-// be allocated. chargeBudget subtracts the number of elements in the shape from it, or returns an
-// error if too few remain. Call it before allocating the elements.
+// chargeBudget counts a tensor of the given shape towards the import's memory limit. `room` points
+// to the number of elements that may still be allocated. chargeBudget reduces that number, or
+// returns an error if the tensor does not fit. Call it before allocating the tensor.
 func chargeBudget(room *int, shape ...int) error {
 	n := int64(1)
 	for _, length := range shape {
@@ -125,7 +125,7 @@ func (b *builder) walkThrough(v value) (stridedWalk, error) {
 	return walkOf(v.shape), nil
 }
 
-// take returns the elements of v that the walk w visits.
+// take returns the elements of v that w selects, in the order that w specifies.
 func (b *builder) take(v value, w stridedWalk) (value, error) {
 	v.shape = make([]int, len(w))
 	for axis := range w {

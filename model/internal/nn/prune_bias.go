@@ -78,8 +78,8 @@ func (n *Network) walk(params, x []float32, see func(node int, p pass)) {
 	}
 }
 
-// addOutputs runs the layer with params and without its activation, and adds the outputs to sums.
-// It sums over the batch and over all axes except the last.
+// addOutputs runs the layer with the given parameters, but skips its activation function. It adds
+// the outputs to `sums`, which has one total for each index of the output's last axis.
 func (at *node) addOutputs(sums []float64, p pass, params []float32) {
 	p.params, p.out = at.paramsOf(params), make([]float32, p.n*at.width)
 	at.layer.(biased).withoutActivation().forward(&p)

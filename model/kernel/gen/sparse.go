@@ -18,8 +18,8 @@ func (g *generator) strips() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// strip emits one sparse product kernel. The type strip in package kernel describes the format of
-// the list argument.
+// strip emits one kernel for sparse matrix multiplication. The format of the kernel's `list`
+// argument is described at the type `strip` in package kernel.
 func (g *generator) strip(name string, vectors int) {
 	g.begin(name, "func(dst, b, list *float32, rows int)",
 		fmt.Sprintf("adds to dst the product of sparse rows and a strip of b that is %d vectors wide.",
@@ -35,7 +35,8 @@ func (g *generator) strip(name string, vectors int) {
 		g.ADDQ(operand.I32(8), list)
 		return operand.Mem{Base: at}
 	}
-	// After each call to next, this operand addresses the second value of the pair just read.
+	// After each call to next(), this operand points to the second value of the pair that was just
+	// read.
 	second := operand.Mem{Base: list, Disp: -4}
 	row, term, done := g.label("row"), g.label("term"), g.label("done")
 	g.Label(row)

@@ -37,14 +37,14 @@ type Ledger struct {
 	// SentPlain returns the most recent jobs to which the node has sent updates without noise. It
 	// may be nil.
 	SentPlain func() []string
-	// AnsweredQueries returns the subset of SentPlain's jobs that are queries. It may be nil.
+	// AnsweredQueries returns those jobs from SentPlain() that are queries. This field may be nil.
 	AnsweredQueries func() []string
 
 	file           sealedfile.Mirrored
 	successionCopy sealedfile.Mirrored // backup of the ledger; see successionFile
 	write          func(state any) error
-	// changing serialises updates to the ledger. It is locked from reading the old state until the
-	// new state has been saved.
+	// This mutex serialises updates to the ledger. An update locks it before reading the old state,
+	// and unlocks it after saving the new state.
 	changing sync.Mutex
 	mu       sync.Mutex // guards state
 	state    ledgerState
@@ -58,8 +58,9 @@ type ledgerState struct {
 	// Honest is like Spent, but assumes that pinned peers add their share of the noise. If that
 	// gives the same cost as Spent, Honest is stored as zero.
 	Honest dp.Price `json:"honest,omitzero"`
-	// Days and HonestDays record the cost of jobs with a window, which is charged only to the rows
-	// of particular days. They add to Spent and Honest respectively. Their Base fields are unused.
+	// `Days` and `HonestDays` record the privacy cost of jobs that read only recent days (a
+	// window). This cost is charged only to the rows of those days, on top of `Spent` and `Honest`
+	// respectively. The `Base` field of both accounts is unused.
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
 	Jobs       map[string]JobAccount `json:"jobs"` // each job's spending, keyed by AccountKey
@@ -164,10 +165,11 @@ func (b ledgerState) checkPayable(days dp.Window) error {
 // rows.
 var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 
-// checkJoinable returns an error if a retirement, a restore or a lost ledger prevents the node from
-// joining a private job. A restore blocks only the budget of the rows up to a certain day (see
-// Hold). A job with a window may read only newer rows, so for such a job only retirement is checked
-// here.
+// checkJoinable returns an error if the node may not join a private job because it has retired,
+// restored a backup or lost its ledger.
+//
+// For a job that reads only recent days (a window), only retirement is checked here. A restore
+// blocks the budget of older rows only (see Hold), and such a job might not read those rows.
 func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) error {
 	switch {
 	case p.Window > 0 && b.Succession.Successor == "":

@@ -25,8 +25,8 @@ type Succession struct {
 	// Change calls edit on the ledger and saves the result, unless edit fails. It must prevent jobs
 	// from spending budget while the change is in progress.
 	Change func(edit func(*Snapshot) error) error
-	// Wake notifies Run that there may be a new request to send to the coordinators. It has
-	// capacity 1, or is nil if the node is not running.
+	// Wake tells the Run method that there may be a new request to send to the coordinators. The
+	// channel has capacity 1, or is nil if the node is not running.
 	Wake chan struct{}
 }
 
@@ -39,7 +39,8 @@ func (k *Succession) Export() ([]byte, error) {
 		Ledger: b}.encode(k.Cluster, k.Key)
 }
 
-// isProtected reports whether the node has a policy, or rows that were in a private job.
+// isProtected reports whether the node's policy requires differential privacy, or its rows have
+// been used in a private job.
 func (k *Succession) isProtected(b Snapshot) bool {
 	return k.Policy || len(b.Jobs) > 0 || b.Alone.Most() != dp.Price{} ||
 		b.Succession.HasProtectedRows()
@@ -89,13 +90,15 @@ func (k *Succession) Keep() error {
 	return k.Change(func(b *Snapshot) error {
 		e := &b.Succession
 		e.Holds = slices.Clone(e.Holds)
-		// Discard the pending requests to unblock restored rows. They name this node as the
-		// successor, so the next node in this directory must make its own.
+		// Discard the pending requests to unblock the privacy budget of restored rows. These
+		// requests name this node as the successor. The next node that enrols in this directory
+		// must send new requests under its own name.
 		for i := range e.Holds {
 			e.Holds[i].Claim, e.Holds[i].Refused = nil, ""
 		}
-		// An existing Hold that names this node means that the ledger may be lost or outdated. In
-		// that case, do not pass the ledger on as complete (Hold.Kept).
+		// If the ledger already has a Hold for this node itself, the ledger may have been lost or
+		// be outdated. In that case, do not tell the next node that the ledger is complete
+		// (Hold.Kept).
 		own := findHold(e.Holds, k.public())
 		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.isProtected(*b),
 			Kept: own < 0 || e.Holds[own].Kept})
@@ -103,9 +106,9 @@ func (k *Succession) Keep() error {
 	})
 }
 
-// Inherit merges the ledger of a backup into the node's ledger. If more budget may have been spent
-// since the backup was made, it also blocks the budget of the rows with a Hold. Call it before
-// restoring the rows. exported is nil if the backup has no ledger.
+// Inherit merges a backup's ledger into the node's ledger. If more privacy budget may have been
+// spent since the backup was made, it also blocks further spending on the restored rows (see Hold).
+// Call it before restoring the rows. `exported` is the backup's ledger, or nil if there is none.
 func (k *Succession) Inherit(exported []byte) (err error) {
 	var s statement
 	if exported != nil {
@@ -137,8 +140,8 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 	})
 }
 
-// takeOver merges another node's ledger into b, keeping the higher spending. Rows whose budget is
-// blocked by a Hold in that ledger stay blocked.
+// takeOver merges another node's ledger into b, keeping the higher spending. If the other ledger
+// blocks the privacy budget of some rows (see Hold), that budget is blocked in b too.
 func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
 	b.mergeMax(theirs)
 	for _, h := range theirs.Succession.Foreign {
@@ -151,8 +154,9 @@ func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
 	}
 }
 
-// claim prepares a request for the coordinators to lift a Hold. It stores the request r in the Hold
-// whose node has the given key, and Run sends it later. It does nothing if there is no such Hold.
+// claim queues r, a request for the coordinators to unblock the privacy budget of restored rows.
+// `key` identifies the node that the rows came from. The request is stored in that node's Hold, and
+// the Run method sends it later. If the node has no Hold, claim does nothing.
 func (k *Succession) claim(b *Snapshot, key []byte, r *audit.Succeeded) {
 	if i := findHold(b.Succession.Holds, key); i >= 0 {
 		h := b.Succession.Holds[i]
@@ -172,8 +176,9 @@ func (k *Succession) TakeFinal(final []byte) error {
 			key := s.Key
 			if findHold(b.Succession.Holds, key) < 0 && findHold(b.Succession.Lifted, key) < 0 {
 				key = nil
-				// No restored backup is known to come from this node. The final ledger is still
-				// accepted if a backup of unknown origin was restored.
+				// None of the restored backups is known to come from the node that signed this
+				// final ledger. Accept the ledger anyway if a backup of unknown origin was
+				// restored.
 				if findHold(b.Succession.Holds, nil) < 0 {
 					return fmt.Errorf("this node has not restored any backup that was made with the key of "+
 						"node %.64q",
@@ -191,9 +196,10 @@ func (k *Succession) TakeFinal(final []byte) error {
 	return nil
 }
 
-// TrustLog asks the coordinators to unblock the budget of restored rows, and accepts the audit
-// log's record of what those rows have spent. The from argument names the node that the rows came
-// from; empty means all nodes. The name is required if a backup does not record which node made it.
+// TrustLog asks the coordinators to unblock the privacy budget of restored rows. The node accepts
+// the audit log's record of how much of that budget has been spent. `from` names the node that the
+// rows came from; empty means all nodes. The name is required if a backup does not record which
+// node made it.
 func (k *Succession) TrustLog(from string) error {
 	return k.change(func(b *Snapshot) error {
 		holds := b.Succession.Holds
@@ -218,8 +224,8 @@ func (k *Succession) TrustLog(from string) error {
 	})
 }
 
-// change edits the ledger through k.Change. It then wakes Run, because the edit may have added a
-// request that must be sent to the coordinators.
+// change edits the ledger through k.Change. The edit may add a request for the coordinators, so
+// change then wakes the Run method, which sends such requests.
 func (k *Succession) change(edit func(*Snapshot) error) error {
 	err := k.Change(edit)
 	select {

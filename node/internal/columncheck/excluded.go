@@ -73,7 +73,7 @@ func (l *exclusionCounter) add(row schemas.Row) {
 	}
 }
 
-// present counts the values that are neither missing nor padding.
+// present returns the number of values that are neither missing nor padding.
 func (d columnMismatch) present(values []float64) (n int) {
 	// A text is encoded as several numbers but counts as one value, so check only the first number.
 	if d.kind == schemas.Text {
@@ -87,7 +87,8 @@ func (d columnMismatch) present(values []float64) (n int) {
 	return n
 }
 
-// CountExcluded counts the training and validation rows and values that a job's schema excludes.
+// CountExcluded counts the rows and values that a job's schema excludes. It checks only the
+// training and validation splits.
 func CountExcluded(rows *store.Snapshot, job *schemas.Schema) (*review.ColumnCounts, error) {
 	l := newExclusionCounter(rows.Schema(), job)
 	if len(l.mismatches) == 0 {

@@ -82,9 +82,9 @@ func AllowNewNode(dir, name string) error {
 	return CheckNotLeft(dir)
 }
 
-// Glob patterns of the files that are deleted when a node leaves. Other files are kept, because the
-// node owner may also use the directory. Key files are overwritten, and are destroyed first,
-// because the other files are unreadable without them.
+// Glob patterns of the files that are deleted when a node leaves. Unlisted files are kept, because
+// the node owner may also use the directory. The files with cryptographic keys are overwritten and
+// deleted first, which makes the remaining data unreadable.
 var (
 	ownKeys  = []string{"identity", "http.token"}
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",

@@ -34,7 +34,8 @@ type Federation struct {
 	Past *seal.Lineage
 	Log  *logBuffer
 
-	// mu guards wire, because a test may start a coordinator while the node is connecting.
+	// mu guards the map of listeners (wire), because a test may start a coordinator while the node
+	// is connecting.
 	mu   sync.Mutex
 	wire map[string]*bufconn.Listener
 }
@@ -133,7 +134,7 @@ func (p *Federation) Serve(address string, cred *seal.Credential, root *seal.Roo
 	})
 }
 
-// Coordinator serves s as a coordinator of this federation and returns the coordinator's
+// Coordinator starts a mock coordinator that handles requests with s. It returns the coordinator's
 // credential.
 func (p *Federation) Coordinator(name string, s *Service) *seal.Credential {
 	cred := p.Certify(seal.RoleCoordinator, name)

@@ -32,8 +32,7 @@ type renewal struct {
 }
 
 const (
-	// rootExpiryNotice is how long before the root certificate expires the node starts to log
-	// warnings.
+	// The node starts to log warnings this long before the root certificate expires.
 	rootExpiryNotice    = 60 * 24 * time.Hour
 	rootWarningInterval = 24 * time.Hour
 )
@@ -52,8 +51,8 @@ func (m *Member) WarnOfRootExpiry() {
 }
 
 // RenewIfDue renews the node's certificate if renewal is due or the federation has a new root
-// certificate. Before that, it updates the roster and the time if they may be out of date. For this
-// reason, the node also calls RenewIfDue after each failed request to a coordinator.
+// certificate. It first refreshes the roster and the current time if they may be out of date. The
+// node also calls RenewIfDue after each failed request to a coordinator, to trigger that refresh.
 func (m *Member) RenewIfDue(ctx context.Context) {
 	m.catchUpIfDue(ctx)
 	if m.renewal.root == m.id.Trusted() && m.deps.Now().Before(m.renewal.due) {

@@ -26,8 +26,8 @@ const maxEpochTimes = 64
 // reserved for the upload and for epochs that take longer than expected.
 const trainingShare = .8
 
-// begin records when a task arrived, using the clock now. If now is nil, epochs are not timed and
-// the node trains all epochs regardless of the round's deadline.
+// begin records the arrival time of a task. `now` is the clock for timing epochs. If the clock is
+// nil, the node trains all epochs regardless of the round's deadline.
 func (p *epochTimes) begin(now func() time.Time) {
 	p.now = now
 	if p.now != nil {
@@ -36,8 +36,8 @@ func (p *epochTimes) begin(now func() time.Time) {
 }
 
 // plan returns the number of epochs to train; 0 means the number that the job specifies. Some
-// strategies accept updates from fewer epochs than specified. With such a strategy, plan returns
-// only as many epochs as fit in the round's remaining time, but at least one.
+// strategies let a slow node train for fewer epochs. With such a strategy, the result is limited to
+// the epochs that the node can finish before the round ends, but is at least 1.
 func (p *epochTimes) plan(t *choirv1.Task, s *ParsedJob) int {
 	if p.now == nil {
 		return 0

@@ -37,12 +37,12 @@ const (
 	// any of it can be read.
 	tlsRecord = 16 << 10
 
-	// highRoundTrip is the round-trip time from which the node does extra work to save round trips,
-	// such as polling for its next task during an upload.
+	// If the round-trip time is at least highRoundTrip, the node does extra work to save round
+	// trips. For example, it polls for its next task during an upload.
 	highRoundTrip = 20 * time.Millisecond
 	// A coordinator may embed a small model in the reply that carries a task. The node cannot
-	// report progress while it receives such a reply. It therefore limits the embedded model to the
-	// bytes that the connection transfers in inlineTime, but always allows minInlineBytes.
+	// report progress while it receives that reply. It therefore accepts only a model that can be
+	// downloaded within inlineTime. A model of up to minInlineBytes is always accepted.
 	inlineTime     = 250 * time.Millisecond
 	minInlineBytes = 8 << 10
 )
@@ -61,10 +61,10 @@ type netPath struct {
 	measured  bool
 	roundTrip time.Duration
 	record    time.Duration // time to send one TLS record
-	// busy is how long a coordinator last reported that it may take to respond under its load.
+	// busy is the response delay that a coordinator last reported because of its load.
 	busy time.Duration
-	// fetched is the number of bytes that would arrive within inlineTime at the speed of the last
-	// download.
+	// fetched is the speed of the last download, expressed as the number of bytes that arrive
+	// within inlineTime.
 	fetched float64
 	// lastWindow is the congestion window, in bytes, that the last upload reached. The next upload
 	// starts from it.
@@ -121,7 +121,8 @@ func (l *netPath) recordBusy(d time.Duration) {
 	l.busy = min(d, maxBusy)
 }
 
-// state returns the round-trip time and the response delay that the coordinators last reported.
+// state returns the measured round-trip time, and the response delay that a coordinator last
+// reported.
 func (l *netPath) state() (roundTrip, busy time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -148,9 +149,8 @@ func (l *netPath) deadTimeout() time.Duration {
 	return deadTimeout<<min(l.deadConns.Load(), 3) + 2*l.delay()
 }
 
-// Timeout returns the timeout to use for a call. The base argument is the timeout on a fast
-// connection. Timeout adds an allowance for the measured network delay, including the time to open
-// a new connection.
+// Timeout returns the timeout for a call. It starts from `base`, the timeout on a fast connection.
+// It adds an allowance for the measured network delay, including the time to open a new connection.
 func (c *Client) Timeout(base time.Duration) time.Duration { return base + 2*c.path.delay() }
 
 // meteredConn wraps a connection to count its bytes, enforce the node owner's bandwidth limit and

@@ -14,7 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Timeouts after which an upload fails over to another coordinator, on a fast connection.
+// If one of these timeouts expires, the upload switches to another coordinator. The values apply to
+// a fast connection.
 const (
 	AckTimeout = 2 * time.Second // time allowed for the acknowledgement of a chunk
 	// WaitTimeout is the time allowed for a receipt or refusal once the last chunk is acknowledged.
@@ -55,8 +56,8 @@ type Upload struct {
 	// saved is the coordinator address that was saved to disk with the envelope. It is empty if the
 	// upload has not been saved.
 	saved string
-	// wentBack is true if the upload has already been sent back to its first coordinator (see
-	// errGoBack) and has made no progress since.
+	// wentBack is true if the upload has switched back to its first coordinator (see errGoBack) and
+	// has made no progress since.
 	wentBack bool
 }
 

@@ -73,11 +73,8 @@ func (m *Meter) Count(done, total int64, unit string) {
 	}
 }
 
-// Rounds updates the meter with the number of finished rounds (done) and the total number of
-// rounds, and shows an estimate of the remaining time. The detail argument is a description of the
-// latest round.
-//
-// The argument named first is the number of the round that started when the meter was created. It
+// Rounds shows that `done` out of `total` rounds have finished, and estimates the remaining time.
+// `detail` describes the latest round. `first` is the first round that this meter has timed, which
 // is needed to compute the average time per round.
 func (m *Meter) Rounds(first, done, total int, detail string) {
 	if !m.due() {

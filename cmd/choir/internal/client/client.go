@@ -105,9 +105,9 @@ func (a *failoverConn) tryAll(ctx context.Context, f func(conn *grpc.ClientConn)
 }
 
 // tryFrom calls f with a connection to each coordinator in turn, until one of them handles the
-// call. The connection attempts are numbered, and tryFrom starts at number i so that a caller can
-// resume after a failure. The failed argument holds the errors of the earlier attempts. tryFrom
-// returns the number of the attempt that got a response.
+// call. It starts at connection attempt number i, so that a caller can resume after a failure.
+// `failed` holds the errors of the earlier attempts. tryFrom returns the number of the attempt that
+// got a response.
 func (a *failoverConn) tryFrom(
 	ctx context.Context, i int, failed unavailableError, f func(conn *grpc.ClientConn) error,
 ) (int, error) {
@@ -135,8 +135,8 @@ func (a *failoverConn) tryFrom(
 	return i, failed
 }
 
-// connect connects to an address. Unless waitLonger is true, it first checks that the coordinator
-// responds within probeTimeout.
+// connect connects to the coordinator at an address. If waitLonger is false, it also checks that
+// the coordinator responds within probeTimeout.
 func (a *failoverConn) connect(
 	ctx context.Context, address string, waitLonger bool,
 ) (*grpc.ClientConn, error) {
@@ -151,10 +151,9 @@ func (a *failoverConn) connect(
 	return conn, nil
 }
 
-// addressForAttempt returns the address to try in connection attempt i. The attempts make two
-// passes over the addresses. The first pass tries the addresses in order. The second pass retries
-// the unresponsive addresses, because they may only be slow. The last result (due) is false if the
-// address does not belong in the current pass, in which case the caller skips the attempt.
+// addressForAttempt returns the address to try in connection attempt i. The client goes through the
+// addresses twice. The first pass skips unresponsive addresses. The second pass retries only those,
+// because they may just be slow. If `due` is false, the caller must skip this attempt.
 func (f *Federation) addressForAttempt(i int) (address string, waitLonger, due bool) {
 	n := len(f.Addresses)
 	address, waitLonger = f.Addresses[i%n], i >= n
@@ -256,8 +255,8 @@ func (s *retryStream) next(i int) (err error) {
 			return nil
 		}
 		if err := stream.SendMsg(s.request); err != nil && !errors.Is(err, io.EOF) {
-			// SendMsg returns io.EOF if the stream has failed. That error is not returned here,
-			// because the next call to RecvMsg reports the actual cause.
+			// io.EOF is ignored. It only means that the stream has failed, and the next call to
+			// RecvMsg reports the actual cause.
 			return err
 		}
 		return stream.CloseSend()

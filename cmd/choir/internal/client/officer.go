@@ -22,8 +22,8 @@ type Officer struct {
 	Policy *choirv1.Policy // the policy currently in force
 }
 
-// OpenPolicy opens a context and fetches the privacy policy. Set the decides argument if the
-// command will sign a decision; the context must then belong to a privacy officer.
+// OpenPolicy opens a context and fetches the privacy policy. Set `decides` to true if the command
+// will sign a decision. The context must then belong to a privacy officer.
 func OpenPolicy(
 	ctx context.Context, t *cli.Terminal, c ContextFlag, decides bool,
 ) (o Officer, err error) {

@@ -53,8 +53,8 @@ func (f Files) CheckComplete(s *schemas.Schema) error {
 	return nil
 }
 
-// FetchMissing adds the encoders that the schema needs and f lacks. It calls fetch for each encoder
-// that is not in the user's cache.
+// FetchMissing adds to f any missing text encoders that the schema needs. It takes each encoder
+// from the user's cache if possible, and calls `fetch` otherwise.
 func (f *Files) FetchMissing(s *schemas.Schema, fetch func(*schemas.Column) ([]byte, error)) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] != nil {

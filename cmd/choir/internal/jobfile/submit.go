@@ -66,9 +66,9 @@ func (s *Submission) Submit(
 	return nil
 }
 
-// Replace submits the job as an update of an existing job (present). If renew is true, the job
-// terms of a masked job may allow statistics to be collected again. If narrow is true, the new
-// schema may drop columns or values, or narrow their ranges.
+// Replace submits the job as an update of the existing job whose status is `present`. If `renew` is
+// true, the update may let a masked job collect statistics again. If `narrow` is true, the new
+// schema may drop columns or values, or restrict their ranges.
 func (s *Submission) Replace(
 	ctx context.Context, f *client.Federation, present *choirv1.JobStatus, renew, narrow bool,
 	stderr io.Writer,

@@ -28,7 +28,7 @@ type Server struct {
 	user, password             string
 	token                      string
 	workspace                  string // empty for the server's default
-	experiment, experimentByID string // the experiment's name, or its id if no name is set
+	experiment, experimentByID string // name and id of the experiment; the name takes precedence
 	client                     *http.Client
 }
 
@@ -169,7 +169,7 @@ func (s *Server) callVersion(
 	if s.workspace != "" {
 		req.Header.Set("X-MLFLOW-WORKSPACE", s.workspace)
 	}
-	if s.user != "" && s.password != "" { // takes precedence over a token, as in MLflow's client
+	if s.user != "" && s.password != "" { // As in MLflow's client, a password overrides a token.
 		req.SetBasicAuth(s.user, s.password)
 	} else if s.token != "" {
 		req.Header.Set("Authorization", "Bearer "+s.token)

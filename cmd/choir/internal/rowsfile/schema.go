@@ -28,7 +28,7 @@ func withoutDerived(c schemas.Column) schemas.Column {
 }
 
 // ReadSchema reads a schema file for a job or a model. It removes the settings that apply only to
-// tables: keys, grow and aliases.
+// tables: `key`, `grow` and `aliases`.
 func ReadSchema(path string) (*schemas.Schema, error) {
 	s, err := ReadTableSchema(path)
 	if err != nil {

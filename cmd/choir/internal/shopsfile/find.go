@@ -14,8 +14,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// These are the file name extensions of data files. The fallback extensions are used only if no
-// file in the directory has one of the table extensions.
+// File name extensions of data files. Files that match fallbackExtensions are used only if no file
+// in the directory matches tableExtensions.
 var (
 	tableExtensions    = []string{".csv", ".tsv", ".tab", ".jsonl", ".ndjson", ".parquet", ".xlsx"}
 	fallbackExtensions = []string{".txt", ".json"}
@@ -38,9 +38,9 @@ func extension(path string) string {
 }
 
 // Find returns one shop for each data file. Each path is either a data file or a directory of such
-// files. A directory of Parquet part files counts as a single data file. If oneTable is true, so
-// does any directory of Parquet files, whatever their names. Find also returns the files that it
-// skipped, except those that are clearly not data.
+// files. A directory of Parquet part files counts as a single data file. If oneTable is true, any
+// directory of Parquet files counts as one, whatever the files are named. Find also returns the
+// skipped files, except those that are clearly not data.
 func Find(paths []string, oneTable bool) (shops []Shop, skipped []string, err error) {
 	var files []string
 	for _, path := range paths {
@@ -138,8 +138,8 @@ func selectTables(all []string) (files, skipped []string) {
 
 // isParquetDataset reports whether a directory holds a single table that is split into Parquet
 // files. Such a directory has a marker file, partition subdirectories such as shop=a, or numbered
-// part files. If anyNames is true, any Parquet files qualify. A directory that also has data files
-// in other formats never qualifies.
+// part files. If anyNames is true, it is enough that the directory has Parquet files. The result is
+// always false if it also has data files in other formats.
 func isParquetDataset(dir string, anyNames bool) bool {
 	marked, numbered, parts, others := false, true, false, false
 	// Errors are reported later, when the directory is read.

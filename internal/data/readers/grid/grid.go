@@ -14,10 +14,9 @@ import (
 type Cell struct {
 	Text   string
 	Number bool // true for a typed number, whose Text always uses a decimal point
-	// LostAt and Shows help to detect long numbers, such as ids, that were rounded by the program
-	// that wrote the file. This number has lost its last digits if that program keeps no more
-	// digits than LostAt. Shows is a lower bound on the program's precision, based on the digits
-	// that this number has.
+	// These two fields help to detect long numbers, such as ids, that were rounded by the program
+	// that wrote the file. The cell's number has lost digits if the program's precision is `LostAt`
+	// or lower. The number's digits prove that the program's precision is at least `Shows`.
 	LostAt, Shows Precision
 	Formula       Formula
 }
@@ -25,7 +24,7 @@ type Cell struct {
 // Precision is the number of significant digits that a program preserves. 0 means unknown.
 type Precision uint8
 
-// Precisions, in increasing order.
+// Values of Precision, from fewest to most digits.
 const (
 	Fifteen Precision = iota + 1 // 15 digits, as in Excel and LibreOffice
 	Double                       // the precision of a float64, as in Python libraries
@@ -49,7 +48,7 @@ const (
 type Column struct {
 	Name       string
 	List       bool
-	Unreadable string // if set, describes the column's unsupported type; its cells are empty
+	Unreadable string // the column's type if it is unsupported; the cells are then empty
 	Zone       string // time zone of the column's timestamps, if the file records one other than UTC
 	Skip       bool   // if true, cells are left empty instead of decoded, to save memory and time
 }

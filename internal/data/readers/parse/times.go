@@ -30,13 +30,11 @@ type timeParser struct {
 
 	zones schemas.Zones
 	parts bool // true if the schema derives features such as the hour from the time
-	// noted is true if the file's metadata names the same time zone as zones.Hours, the zone in
-	// which features such as the hour are computed. UTC offsets in the file's times then cause no
-	// warning.
+	// noted is true if the file's metadata names the table's time zone (zones.Hours). In that case,
+	// UTC offsets in the file's times cause no warning.
 	noted bool
-	// earlierZone is the --zone option that was saved from an earlier import. It is set only if
-	// this file is read with that saved zone, and the table's zone (zones.Hours) is a different
-	// one.
+	// earlierZone is the value of --zone that was saved from an earlier import. It is set only if
+	// this file is read in that time zone, and the table uses a different time zone (zones.Hours).
 	earlierZone string
 	checked     int    // number of calls to checkZone
 	zoneWarning string // the warning produced by checkZone, if any
@@ -56,9 +54,9 @@ func (f *timeParser) learn(text string) {
 	}
 }
 
-// yearFirst rewrites a date that ends with the year so that it starts with the year, if the order
-// of day and month is known. A date that contradicts earlier dates in the file is left unchanged,
-// so that it fails with an error that asks for the date format.
+// yearFirst moves the year from the end of a date to the start, if the order of day and month is
+// known. A date whose order contradicts earlier dates in the file is left unchanged. Parsing that
+// date then fails with an error that asks for the date format.
 func (f *timeParser) yearFirst(text string) string {
 	// fast path: most dates already start with the year
 	if len(text) < 3 || IsDigit(text[1]) && IsDigit(text[2]) {
@@ -109,8 +107,8 @@ func (f *timeParser) inZone(text string) string {
 // observe records a row's time, to detect future times and mixed units.
 func (f *timeParser) observe(x float64) {
 	t, unit := schemas.TimeOf(x)
-	// Ignore implausible years. The value is then missing, or it is a counter rather than a
-	// timestamp.
+	// Ignore a time with an implausible year. Such a value is either missing, or a counter rather
+	// than a timestamp.
 	if year := t.Year(); year < 1980 || year >= 2100 {
 		return
 	}

@@ -17,18 +17,18 @@ type Words struct {
 // list tracks which entries of one column's vocabulary (its categories or listed ids) are in use.
 type list struct {
 	column int
-	// first is the number that represents the first vocabulary entry in a row. It is 1 for an id
-	// column and 0 otherwise.
+	// Rows store vocabulary entries as numbers, which start at `first`. This is 1 for an id column
+	// and 0 for other columns.
 	first float64
-	// places holds the indexes within a row at which the vocabulary's entries can occur. They cover
-	// the column itself and any history columns built from it.
+	// places lists the indexes in a row at which the vocabulary's entries can occur. These indexes
+	// cover the column itself and any history columns built from it.
 	places []int
 	// used[i] is true if vocabulary entry i occurs in a row, or must be kept even if it is unused.
 	used []bool
 }
 
-// WordsBeyond starts a search for the vocabulary entries of s that no row uses. The kept argument
-// is a schema with the same columns as s. Entries that it lists are never treated as unused.
+// WordsBeyond starts a search for the vocabulary entries of schema s that no row uses. Entries that
+// are listed in the schema `kept` always count as used. Both schemas must have the same columns.
 func WordsBeyond(s, kept *schemas.Schema) *Words {
 	w := &Words{schema: s}
 	for k, c := range s.Columns {

@@ -16,9 +16,9 @@ type dryRun struct {
 	schema *schemas.Schema // schema to apply before the import; may be nil
 }
 
-// identifies reports whether the dry run's schema has a key, owner or raw text column. If so, the
-// dry run must read even a file that was already imported, because the file could supply that
-// column's values for rows that were stored without them.
+// identifies reports whether the dry run's schema has a key column, an owner column or a raw text
+// column. Rows that are already stored may lack values for such a column. The dry run must then
+// read even a file that was already imported, because the file could supply those values.
 func (d *dryRun) identifies() bool {
 	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
 		func(c schemas.Column) bool { return c.Key || c.Owner || c.KeepsText() })

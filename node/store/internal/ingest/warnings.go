@@ -15,10 +15,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// splitWarnings divides an import's validation warnings into those that match the predicate and
-// those that do not. It returns the texts and codes of the warnings that do not match, followed by
-// the codes of the matching warnings. The numbers argument holds the table's numeric columns, which
-// are needed to decode warnings that were stored without codes.
+// splitWarnings separates an import's validation warnings with the predicate `matches`. It returns
+// the texts and codes of the non-matching warnings, and then the codes of the matching ones.
+// `numbers` holds the table's numeric columns, which are needed to decode warnings that were stored
+// as text only.
 func splitWarnings(
 	r *engine.ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
@@ -71,9 +71,9 @@ func mergeNotes(old, later validate.Notes) validate.Notes {
 	return all
 }
 
-// confirmStoredWarnings clears earlier imports' warnings about a sudden change in the scale of a
-// column's values. It clears such a warning if the validation of the new rows (review) confirms the
-// same change.
+// confirmStoredWarnings clears old warnings that the scale of a column's values changed suddenly. A
+// warning is cleared if the new rows confirm the change. `review` is the result of validating the
+// new rows.
 func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	for _, r := range tx.Imports() {
 		if len(r.Warnings) == 0 {
@@ -166,9 +166,9 @@ func (im *Importer) Warnings() (all []string) {
 	return all
 }
 
-// confirms reports whether a batch that was sent again should clear the validation warnings of its
-// import. The batch must have the AsIs option, which confirms that its values are correct. It
-// returns false if the import has lost rows to damage, because those rows must be restored first.
+// confirms reports whether a resent batch should clear the validation warnings of its import. This
+// requires the AsIs option, with which the user confirms that the values are correct. The result is
+// false if the import has lost rows to damage, because those rows must be restored first.
 func (b *batchWriter) confirms(tx *table.Tx) bool {
 	r := b.findImport(tx)
 	return b.src.CSV.AsIs && r != nil && len(r.Warnings) > 0 && r.Lost == 0
@@ -194,8 +194,8 @@ func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	confirmStoredWarnings(tx, review)
-	// The batch corrected flagged values. Force a reload of the cached statistics, which still
-	// include the wrong values.
+	// If the batch corrected values that had caused a warning, the cached statistics still include
+	// the wrong values. Force a reload of the statistics.
 	if b.corrects {
 		m.left = 0
 	}
@@ -224,8 +224,8 @@ func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	m.recent, m.left = recent, m.left-len(b.After)
 }
 
-// corrections clears the warnings about stored rows when a transaction replaces those rows with
-// corrected ones.
+// corrections is a tracker for the rows that a transaction replaces with corrected versions. It
+// clears the validation warnings about those rows.
 type corrections struct {
 	tx     *table.Tx
 	warned []string       // IDs of imports with active warnings about numbers, newest first
@@ -233,7 +233,8 @@ type corrections struct {
 	found  bool           // at least one number was corrected
 }
 
-// newCorrections returns the corrections tracker for tx, which must hold the lock.
+// newCorrections returns a tracker for the values that transaction tx corrects. The transaction
+// must hold the table's lock.
 func newCorrections(tx *table.Tx) corrections {
 	k := corrections{tx: tx}
 	for _, r := range slices.Backward(tx.Imports()) {
@@ -244,13 +245,13 @@ func newCorrections(tx *table.Tx) corrections {
 	return k
 }
 
-// observe records that a row in the block with the given Block.Place was replaced. If the
-// replacement corrects a value that validation flagged, observe counts the correction towards
-// clearing one warning.
+// observe records that a row was replaced. `place` is the position of the row's block. If the new
+// row corrects a value that caused a validation warning, observe counts the correction towards
+// clearing that warning.
 //
-// It prefers the warning of the import that holds the row. If that import has no matching warning,
-// it uses the newest matching warning of any import. The flagged value may have come from a later
-// file, which replaced the row but got the warning in its own import.
+// Several imports may have a matching warning. observe prefers the import that holds the row, and
+// otherwise uses the newest one. The warning can belong to another import if a later file overwrote
+// the row with the wrong value.
 func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {

@@ -72,8 +72,8 @@ func BeginRestore(t *table.Table) (*Restore, error) {
 // Abort ends the restore. Unless it was committed, nothing is restored.
 func (r *Restore) Abort() { r.tx.Abort() }
 
-// Read reads the decrypted backup of the named table, as provided by Archive.Each, into the
-// transaction. It then acquires the table's edit lock.
+// Read loads the named table's backup into the transaction, and then acquires the table's edit
+// lock. `plain` is the decrypted backup, as provided by Archive.Each.
 func (r *Restore) Read(name string, plain io.Reader) error {
 	if err := r.read(plain); err != nil {
 		return err
@@ -94,9 +94,9 @@ func (r *Restore) PassLedger(to Ledger) error {
 	return to.Inherit(r.ledger)
 }
 
-// Commit commits the restored data. The argument is the empty table that the restore replaces, or
-// nil. That table's key index may still list the keys of deleted rows. Their first-seen days are
-// merged into the restored index; see Tx.KeepFirstSeen in package table.
+// Commit commits the restored data. `emptied` is the empty table that the restore replaces, or nil.
+// That table may still record the day on which each of its deleted rows was first seen. Commit
+// copies those days to the restored table; see Tx.KeepFirstSeen in package table.
 func (r *Restore) Commit(emptied *table.Table) error {
 	if err := r.tx.KeepFirstSeen(emptied); err != nil {
 		return err
@@ -162,13 +162,14 @@ type streamReader struct {
 	*Restore
 	old bool // true for a version 1 backup
 	// lenient is a copy of the backup's schema in which every column is optional. Restored rows are
-	// checked against it, because a row may have been stored before a required column was added.
+	// validated against this copy, because a row may have been stored before a required column was
+	// added.
 	lenient      *schemas.Schema
 	imports      []*engine.ImportRecord // imports read so far
 	to           *engine.Appender       // appender of the current import
 	want         int                    // number of rows that the current import should have
 	got          int                    // rows of the current import read so far
-	last         uint64                 // Block.Place of the current import's last block
+	last         uint64                 // position (Block.Place) of the last block read
 	feedbackRows int                    // rows of the current import that have a feedback key
 	rows         uint64                 // rows read so far, over all imports
 	batch        engine.Rows
@@ -177,8 +178,8 @@ type streamReader struct {
 	row schemas.Row
 }
 
-// readTable reads the frames of one table's backup, and stops right after the last frame. The old
-// argument is true for a version 1 backup.
+// readTable reads the frames of one table's backup, and stops right after the last frame. Set `old`
+// to true for a version 1 backup.
 func (r *Restore) readTable(in *bufio.Reader, old bool) error {
 	re := &streamReader{Restore: r, old: old}
 	var body []byte

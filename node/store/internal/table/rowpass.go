@@ -26,8 +26,9 @@ type Predicate func(row schemas.Row, m *engine.Meta) bool
 type RowPass struct {
 	*Tx
 	ctx context.Context
-	// WholeOwners is true if the pass hides or removes all rows of an owner together. History
-	// columns that are grouped by owner then need no separate search for that owner's values.
+	// WholeOwners is true if the pass always hides or removes all rows of a customer (owner)
+	// together. Per-customer history columns then need not be searched, because they repeat values
+	// only from the same customer's rows.
 	WholeOwners bool
 	unread      error // error for the first unreadable block
 }
@@ -97,9 +98,9 @@ func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	})
 }
 
-// blankHistories clears the history columns that may contain values of hidden or removed rows, as
-// found by historiesWith. It skips a row if its Meta.Hidden has one of the bits in the "except"
-// argument. It reports whether any row changed.
+// blankHistories clears the history columns that may contain values of hidden or removed rows (see
+// historiesWith). It skips rows whose Meta.Hidden has any bit of the mask `except`. It reports
+// whether any row changed.
 func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8) (changed bool) {
 	for i := range rows.Len() {
 		changed = rows.Meta[i].Hidden&except == 0 && histories.Blank(rows.Row(i)) || changed
@@ -118,19 +119,19 @@ func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 	return flipped
 }
 
-// HideOnly sets a bit of Meta.Hidden in the rows that the predicate selects, clears the bit in all
-// other rows, and commits.
+// HideOnly hides exactly the rows that the predicate selects, and commits. It sets the given bit of
+// Meta.Hidden in those rows, and clears that bit in all other rows.
 //
 // It also clears the history columns (sequences of ids from earlier rows) that may contain values
-// of the hidden rows. Feedback rows are an exception. Their history may have been supplied by a
-// client, so it could not be rebuilt when the rows are unhidden.
+// of the hidden rows. It does not clear them in feedback rows. A client may have supplied the
+// history of a feedback row, so that history could not be rebuilt later.
 func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	histories, err := pass.historiesWith(hidden)
 	if err != nil {
 		return err
 	}
 	changed, feedback := false, pass.Base().Feedback()
-	pass.UseReserve() // hiding must work even on a full disk
+	pass.UseReserve() // rows must be hidden even if the disk is full
 	err = pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
 		flipped := setHidden(rows, bit, hidden)
 		changed = changed || flipped

@@ -32,10 +32,10 @@ type releaseView struct {
 	By       string         `json:"by,omitempty"`     // operator who ordered the rollback
 	Canary   *canaryView    `json:"canary,omitempty"` // nil if all nodes get the release
 	Variants []view.Variant `json:"variants"`
-	Fleet    []groupView    `json:"fleet,omitempty"` // which releases of the model the nodes serve
+	Fleet    []groupView    `json:"fleet,omitempty"` // the releases that nodes currently serve
 
-	// NewestRows is true if the metrics cover only the newest validation rows. Basis describes the
-	// data that the metrics were measured on.
+	// NewestRows is true if the metrics cover only the newest validation rows. The `Basis` field
+	// describes the data that the metrics were measured on.
 	NewestRows bool   `json:"newest_rows,omitempty"`
 	Basis      string `json:"basis,omitempty"`
 }
@@ -71,8 +71,8 @@ func (n releaseName) get(
 	return n.fetch(ctx, t, false)
 }
 
-// fetch gets the release from the coordinators. If the fleet argument is true, the result also
-// lists which releases the nodes serve.
+// fetch gets the release from the coordinators. If `fleet` is true, the result also lists which
+// releases the nodes serve.
 func (n releaseName) fetch(
 	ctx context.Context, t *cli.Terminal, fleet bool,
 ) (*client.Federation, *choirv1.Release, error) {

@@ -39,8 +39,9 @@ const stallTimeout = 15 * time.Second
 const progressInterval = 3 * time.Second // minimum time between progress lines
 
 // readJob reads job.yaml and its schema. If there is only one shop, minimum_cohort defaults to 1.
-// If only the privacy settings are invalid, an existing federation still starts, so that it keeps
-// serving predictions and its job can be paused.
+//
+// Invalid privacy settings do not prevent an existing federation from starting. The federation can
+// then keep serving predictions, and the user can pause its job.
 func (d *deployment) readJob(ctx context.Context) (err error) {
 	path := d.folder.Path(shopsfile.Job)
 	adapt := func(j *job.Description) {
