@@ -60,8 +60,8 @@ type inventory struct {
 
 // missingBlob describes a blob that is still needed but is not on this coordinator's disk.
 type missingBlob struct {
-	// due is the time from which the blob is reported as missing and is fetched. Until then, a peer
-	// may still be sending it.
+	// `due` is the time at which the coordinator starts to fetch the blob and to report it as
+	// missing. Before that time, a peer may still be sending the blob.
 	due time.Time
 	err error // error of the last fetch; nil if no fetch was attempted
 }
@@ -254,8 +254,8 @@ func (u *blobKeeper) missingError(lost []state.Digest) error {
 	for _, releases := range s.Releases {
 		for _, r := range releases {
 			for _, v := range r.Variants {
-				// Sort the blobs of releases first, so that the error is more likely to name a
-				// release.
+				// Put the blobs of releases at the front, so that the error is more likely to name
+				// a release.
 				rank[v.Blob] = -1
 			}
 		}

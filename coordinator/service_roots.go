@@ -16,9 +16,9 @@ import (
 )
 
 // ListCertificates lists the root certificates, the coordinators' certificates, the officers' keys
-// and the revoked certificates. Each coordinator also has an issuing certificate, with which it
-// signs node certificates. The state lacks the first issuing certificate of the federation's
-// initial coordinators, so ListCertificates asks those coordinators for it.
+// and the revoked certificates. It includes the certificate with which each coordinator signs node
+// certificates. If that certificate is not in the replicated state, ListCertificates gets it from
+// the coordinator itself.
 func (c operatorsService) ListCertificates(
 	ctx context.Context, _ *choirv1.ListCertificatesRequest,
 ) (*choirv1.ListCertificatesReply, error) {
@@ -75,8 +75,8 @@ func leafOf(v state.Coordinator) []byte {
 	return v.Chain[0]
 }
 
-// issuerOf returns the certificate with which coordinator v signs node certificates. If the state
-// does not contain it, issuerOf takes it from v's status reply in answers.
+// issuerOf returns the certificate with which coordinator v signs node certificates. If the
+// replicated state does not contain the certificate, it is taken from v's status reply.
 func issuerOf(v state.Coordinator, answers map[string]*choirv1.PresenceReply) []byte {
 	if len(v.Issuer) > 0 {
 		return v.Issuer

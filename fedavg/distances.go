@@ -6,10 +6,10 @@ import (
 	"choir.example/model/kernel"
 )
 
-// exactBlocks is the number of blocks, each of kernel.DotColumns coordinates, that are summed
-// exactly in int64. A squared difference is at most 2^48, so a sum over 2^14 coordinates is at most
-// 2^62. For longer vectors, these partial sums are added in float64 in coordinate order, so the
-// result is bit-identical on every processor.
+// exactBlocks is the number of blocks of kernel.DotColumns coordinates that can be summed in an
+// int64 without overflow. Together they hold 2^14 coordinates, and a squared difference is at most
+// 2^48, so their sum is at most 2^62. For longer vectors, the partial sums are added in float64 in
+// a fixed order, so the result is identical on every processor.
 const exactBlocks = 32
 
 // squaredDistances returns the n×n matrix of squared Euclidean distances between the vectors, in

@@ -43,7 +43,8 @@ func appendRange(to []model.Range, from, length int) []model.Range {
 	return append(to, model.Range{From: from, To: from + length})
 }
 
-// extract returns the trainable vector of params. The result may share memory with params.
+// extract returns the trainable parameters in params as one vector. The result may share memory
+// with params.
 func (s trainableRanges) extract(params []float32) []float32 {
 	if len(s) == 1 {
 		return params[s[0].From:s[0].To]
@@ -59,7 +60,7 @@ func (s trainableRanges) gather(vector, params []float32) []float32 {
 	return vector
 }
 
-// scatter copies a trainable vector into the corresponding ranges of params.
+// scatter copies a vector of the trainable parameters to their positions in params.
 func (s trainableRanges) scatter(params, vector []float32) {
 	for _, r := range s {
 		vector = vector[copy(params[r.From:r.To], vector):]
@@ -77,7 +78,8 @@ func (s trainableRanges) merged(params, vector []float32) []float32 {
 	return params
 }
 
-// index converts the index of a trainable parameter to its index in the trainable vector.
+// index converts a parameter's index in the whole model to its index among the trainable
+// parameters.
 func (s trainableRanges) index(parameter int) (at int) {
 	for _, r := range s {
 		at += max(min(parameter, r.To)-r.From, 0)
@@ -94,12 +96,13 @@ func (r *Round) withFrozen(vector []float32) []float32 {
 	return r.trainable.merged(r.params[:r.Network.Size()], vector)
 }
 
-// frozenEngine is the trainEngine for networks with frozen layers. The trainer works on the whole
-// network, whereas the strategy works only on the trainable vector.
+// frozenEngine is the trainEngine for networks with frozen layers. It trains the whole network, but
+// exposes only the trainable parameters to the strategy.
 type frozenEngine struct {
 	*nativeEngine
 	params []float32 // parameters of the whole network
-	// sum holds the summed gradients of one DP-SGD step, for the trainable parameters only.
+	// sum is the total of the gradients in one DP-SGD step. It covers only the trainable
+	// parameters.
 	sum    []float32
 	ranges []model.Range
 }

@@ -27,8 +27,8 @@ func (a *Algorithm) Combine(global []float32, state [][]float32, c Counted) ([]f
 	return a.learner(c.Round).serverUpdate(global, state, c)
 }
 
-// combineGradients implements Combine for gradient-based rounds. step(i) is the value, in parameter
-// units, of one grid unit of the i-th vector.
+// combineGradients implements Combine for gradient-based rounds. step(i) returns the spacing of the
+// quantisation grid for vector i.
 func (a *Algorithm) combineGradients(
 	params []float32, state [][]float32, c Counted, step func(i int) float64,
 ) ([]float32, error) {
@@ -90,8 +90,9 @@ type Named struct {
 	*Update
 }
 
-// combineVector aggregates the i-th vectors of the updates, by weighted mean or by the robust rule.
-// The result is in grid units. The memory argument is the state that the rule keeps between rounds.
+// combineVector aggregates vector i of all updates. It uses the robust aggregation rule if there is
+// one, and otherwise the weighted mean. The result is in units of the quantisation grid. `memory`
+// holds the state that the rule keeps between rounds.
 func (a *Algorithm) combineVector(
 	i int, c *Counted, each []Named, memory [][]float32,
 ) ([]float64, error) {

@@ -76,9 +76,8 @@ func (e *savedDivergence) Is(target error) bool {
 	return target == model.ErrDiverged || e.Server && target == fedavg.ErrServerDiverged
 }
 
-// failedStep records a round in which the coordinators could not produce a model. Coordinators
-// abandon such a round, and do not report the reason again when the run is resumed. The record is
-// therefore saved to a file.
+// failedStep records why the coordinators could not produce a model in a round. It is saved to a
+// file, because the coordinators do not report the reason again when the run is resumed.
 type failedStep struct {
 	Round int             `json:"round"`
 	Why   savedDivergence `json:"why"`

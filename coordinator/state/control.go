@@ -91,8 +91,8 @@ func (j *Job) stateError(action string) error {
 	return fmt.Errorf("%s job %s, which is %s: %w", action, j.Name, is, ErrState)
 }
 
-// pauseOrResume changes the job's state to the to argument, provided that the current state equals
-// the from argument. It does nothing if the job is already in the target state.
+// pauseOrResume moves the job from state `from` to state `to`. It does nothing if the job is
+// already in state `to`. It returns an error if the job is stopping or is in any other state.
 func (j *Job) pauseOrResume(from, to string) (changed bool, err error) {
 	switch {
 	case j.State == to && !j.Stopping:
@@ -187,12 +187,11 @@ func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 	}
 }
 
-// lastRound returns the number after which rounds that an operator adds to a job are numbered.
-// Round numbers are never reused. The result is therefore the number of the job's evaluation round
-// if there was one, and otherwise that of its last planned training round.
+// lastRound returns the last round number that a job has used or planned. Rounds that an operator
+// adds are numbered from the next one, so that no number is reused. The result is the number of the
+// last planned training round, or of the job's evaluation round if that is higher.
 //
-// Before protocol version 2, the evaluation round's number is returned even if training rounds with
-// higher numbers are already planned.
+// Before protocol version 2, the evaluation round's number is returned even if it is lower.
 func (t *transition) lastRound(j *Job, spec *choirv1.JobSpec) uint64 {
 	if r := j.Current(); r != nil && r.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
 		(r.Number > spec.Rounds || !protocol.ContinueFailed.In(t.Speaks())) {

@@ -24,8 +24,8 @@ const (
 	JobFailed   = "failed"
 )
 
-// Additional states that [Job.Shown] returns for running jobs. A queued job has not opened a round
-// yet. A resting job is idle and waits for its next run. Job.State never has these values.
+// These states are for display only, and are never stored in Job.State. [Job.Shown] reports a
+// running job as queued before its first round, and as resting while it waits for its next run.
 const (
 	JobQueued  = "queued"
 	JobResting = "resting"
@@ -102,9 +102,9 @@ type Job struct {
 	// Table identifies the rows that the job reads, as a key of State.Tables. It is empty for
 	// queries and before protocol version 5.
 	Table string `json:",omitempty"`
-	// PrivateOnly is true if this differentially private job ignores releases that were trained
-	// without differential privacy. It neither starts from such a release nor has to beat it. See
-	// State.AvoidsPlain.
+	// PrivateOnly is true if this private job ignores releases that were trained without
+	// differential privacy. The job does not start from such a release, and can replace it without
+	// having better metrics. See State.AvoidsPlain.
 	PrivateOnly bool `json:",omitempty"`
 	// PausedForProtection is true if the job was last paused automatically, because its job file
 	// requires stronger privacy protection than the job has.
@@ -119,22 +119,22 @@ type Job struct {
 	// in Statistics.
 	Asked uint64 `json:",omitempty"`
 
-	// The following fields apply to masked jobs.
-	// Fixed lists the job's fixed sets, each as sorted node names. See [Job.Whole].
+	// Fixed lists a masked job's fixed sets. Each set is a sorted list of node names. See
+	// [Job.Whole].
 	Fixed [][]string `json:",omitempty"`
-	// Grouping identifies the current division of the nodes into fixed sets. It is 0 until the job
-	// first uses fixed sets, and then 1. When an operator dissolves the sets with choir job
-	// regroup, it becomes the index of that command's audit record.
+	// Grouping identifies the current division of the nodes into fixed sets. It is 0 before the
+	// first division, and 1 for the first division. After choir job regroup, it is the index of
+	// that command's audit record.
 	Grouping uint64 `json:",omitempty"`
-	// Regroups is nonzero if an operator has asked to dissolve the job's fixed sets during an open
-	// round. When the round ends, the sets are dissolved and Grouping is set to this value.
+	// Regroups is nonzero if an operator has run choir job regroup during the open round. It holds
+	// the next value of the Grouping field. The fixed sets are dissolved when the round ends.
 	Regroups uint64 `json:",omitempty"`
 	// Former holds the fixed sets that an operator last dissolved with choir job regroup. Where
 	// possible, the job puts the same nodes together again in its new sets.
 	Former [][]string `json:",omitempty"`
 
-	// Voided is the number of the last round that must not be attempted again. Either the round is
-	// void, or it was abandoned when its run failed.
+	// Voided is the number of the latest round that was void, or was abandoned when its run failed.
+	// Such a round must not be attempted again.
 	Voided uint64 `json:",omitempty"`
 	// Voids counts consecutive void rounds. The run fails when the count reaches max_attempts.
 	Voids uint32 `json:",omitempty"`
@@ -148,8 +148,8 @@ type Job struct {
 	// invite these nodes again until an operator runs choir job continue.
 	Broken []string `json:",omitempty"`
 
-	// Onward counts the consecutive runs that continued from the previous run's model although that
-	// model was not released. See State.keepsUnreleasedModel.
+	// Onward is the number of consecutive runs that have each started from the previous run's
+	// unreleased model. See State.keepsUnreleasedModel.
 	Onward int    `json:",omitempty"`
 	Ending Ending `json:",omitzero"`
 
@@ -159,9 +159,8 @@ type Job struct {
 	// is nil if that round made no such comparison.
 	Review *review.Review `json:",omitempty"`
 	Runs   Runs           `json:",omitzero"`
-	// Began locates the current run in the job's round numbers: the run's first training round is
-	// Began+1. If the run collects statistics, it does so in round Began. Began is 0 if the run has
-	// no plan (Plan is zero).
+	// Began is the number of the round just before the current run's first training round. If the
+	// run collects statistics, it does so in that round. Began is 0 if the run has no plan.
 	Began uint64 `json:",omitempty"`
 
 	// Update holds new settings that an operator has submitted and that have not taken effect yet.
@@ -253,8 +252,8 @@ func (j *Job) Closed(number uint64) *Round {
 	return nil
 }
 
-// Ended reports whether the job is stopped, finished, failed or nil (deleted). A job that has ended
-// can still be continued, unless Final is set.
+// Ended reports whether the job is stopped, finished or failed. It is also true for a nil Job,
+// which represents a deleted job. An operator can continue an ended job unless Job.Final is set.
 func (j *Job) Ended() bool {
 	return j == nil || j.State == JobStopped || j.State == JobFinished || j.State == JobFailed
 }

@@ -11,7 +11,8 @@ import (
 	"choir.example/simulate"
 )
 
-// careful is federated averaging that limits the length of the server's step to Radius.
+// careful is a variant of federated averaging. It limits the L2 norm of each round's change to the
+// model to `Radius`.
 type careful struct {
 	fedavg.FedAvg
 	Radius float64 // maximum L2 norm of a step, in parameter units

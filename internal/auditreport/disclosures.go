@@ -28,7 +28,8 @@ type OutsideRounds struct {
 	// ProtectedNodes lists the nodes that had sent an update in a masked or private round by the
 	// report's last day. These nodes no longer send the information in Disclosures.
 	ProtectedNodes []string `json:"protected_nodes"`
-	// Always describes what nodes still send when the conditions in SwitchedOff apply.
+	// Always describes the information that nodes keep sending even after they have stopped sending
+	// the items in `Disclosures`.
 	Always string `json:"always"`
 
 	// forbids is true if the policy, as of the record being read, forbids sending the information

@@ -109,8 +109,8 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 	}
 	s.Schema = schema.Encode()
 	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.DefaultStudentRate {
-		// A student that reads ids, texts or images defaults to the job's learning rate, which the
-		// value 0 selects.
+		// By default, a student that reads ids, texts or images uses the job's own learning rate. A
+		// StudentRate of 0 selects that rate.
 		s.StudentRate = 0
 	}
 	return s, nil
@@ -138,8 +138,8 @@ func TrainerDataSchema() *choirv1.Examples {
 	return &choirv1.Examples{Input: []uint32{1}, Outputs: 2}
 }
 
-// algorithm returns the binding that copies the algorithm settings between the description and the
-// specification. It also copies the window setting, which the specification stores among the
+// algorithm returns a binding that copies the algorithm settings between the job description and
+// the specification. It also copies the `window` setting, which the specification stores with the
 // algorithm's privacy settings.
 func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	return binding{
@@ -183,8 +183,8 @@ func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 	}
 }
 
-// defaultDuration is how long a job that does not set duration waits for nodes that make no
-// progress.
+// defaultDuration is the default for a job's `duration` setting, which is how long the job waits
+// for nodes that make no progress.
 const defaultDuration = 30 * time.Second
 
 func writeDuration(d *time.Duration) (uint64, error) {

@@ -63,10 +63,10 @@ func (cfg DistilConfig) check(width int) error {
 	return nil
 }
 
-// Distil trains a student on the teacher's softened outputs for synthetic rows (Hinton, Vinyals and
-// Dean 2015, §2: both the targets and the student's logits are divided by the temperature during
-// training). The student shares the teacher's schema and statistics, and learns only from the
-// teacher. If the teacher has raw inputs, the student has standardised inputs.
+// Distil trains a student to reproduce the teacher's outputs on synthetic rows. During training,
+// the logits of both models are divided by the temperature (Hinton, Vinyals and Dean 2015, §2). The
+// student shares the teacher's schema and statistics, and learns only from the teacher. If the
+// teacher takes raw inputs, the student takes standardised ones.
 func Distil(ctx context.Context, teacher *model.Model, cfg DistilConfig) (*model.Model, error) {
 	return distilledFrom(ctx, teacher, cfg, nil, nil)
 }

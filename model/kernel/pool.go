@@ -5,7 +5,7 @@ import "fmt"
 // Pool describes one row of square pooling windows over a multi-channel image. Distances are
 // measured in float32 elements.
 type Pool struct {
-	Columns  int // number of windows, at least 1
+	Columns  int // number of pooling windows, at least 1
 	Channels int // channels of the image, at least 1; each is pooled separately
 	Kernel   int // side length of a window in pixels, at least 1
 	Step     int // distance in floats from one pooling window to the next
@@ -22,11 +22,12 @@ func MaxPool(dst, src []float32, p Pool) {
 	}
 }
 
-// RoutePool is the backward pass of MaxPool. dst is the gradient of the image, grad is the gradient
-// of the windows, and top is the output of MaxPool. Each window's gradient goes to the first
-// position where src equals the window's maximum; the other positions get 0. If add is true,
-// RoutePool adds to dst instead, as overlapping windows require. The contents of grad are undefined
-// afterwards.
+// RoutePool is the backward pass of MaxPool. `src` and `top` are MaxPool's input and output, and
+// `grad` is the gradient of that output. RoutePool writes the gradient of the input to `dst`, and
+// leaves `grad` undefined.
+//
+// Each window's gradient goes to the first position that holds the window's maximum. The other
+// positions get 0. Set `add` if windows overlap, so that the result is added to `dst`.
 func RoutePool(dst, grad, src, top []float32, p Pool, add bool) {
 	p.check(len(grad), len(src))
 	p.check(len(top), len(dst))
@@ -49,8 +50,8 @@ func (p Pool) check(windows, image int) {
 	}
 }
 
-// part returns a copy of p whose number of windows (Columns) is small enough for one call to an
-// assembly kernel. Calls must be short, because the Go scheduler cannot preempt assembly.
+// part returns a copy of p with few enough pooling windows for one call to an assembly kernel. Such
+// calls must be short, because the Go scheduler cannot preempt assembly.
 func (p Pool) part() Pool {
 	if each := p.Kernel * p.Kernel * p.Channels; p.Columns*each > block {
 		p.Columns = max(1, block/each)

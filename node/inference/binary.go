@@ -32,9 +32,8 @@ func splitBody(body []byte, header string) (text, tensors []byte, err error) {
 	return body[:n], body[n:], nil
 }
 
-// readBinaryTensors decodes the tensors that were sent as binary data. The returned numbers point
-// into the reusable buffers of the space argument, and are valid only until those buffers are
-// freed.
+// readBinaryTensors decodes the tensors that were sent as binary data. The returned numbers are
+// stored in the reusable buffers of `space`, and are valid only until those buffers are freed.
 func readBinaryTensors(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, error) {
 	packed := make([]schemas.Values, len(tensors))
 	for i := range tensors {
@@ -72,8 +71,8 @@ var datatypeSizes = map[string]int{
 	"FP32": 4, "INT64": 8, "UINT64": 8, "FP64": 8,
 }
 
-// unpack decodes the binary data of one tensor. It does not retain b. The returned numbers point
-// into the reusable buffers of the space argument.
+// unpack decodes the binary data of one tensor. It does not retain b. The returned numbers are
+// stored in the reusable buffers of `space`.
 func unpack(datatype string, b []byte, space *scratch) (v schemas.Values, err error) {
 	if datatype == "BYTES" {
 		v.Texts, err = unpackTexts(string(b))

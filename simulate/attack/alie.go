@@ -4,12 +4,12 @@ import "math"
 
 // ALIE ("a little is enough") is an attack that sends the mean minus a few standard deviations in
 // each coordinate (Baruch et al. 2019, "A Little Is Enough: Circumventing Defenses For Distributed
-// Learning", Algorithm 3). The shift is so small that some honest updates are further from the
-// mean, and the Byzantine nodes form a majority with those updates.
+// Learning", Algorithm 3). The shift is so small that some honest updates lie even further from the
+// mean. Together with these, the Byzantine updates form a majority.
 //
-// As in the paper, the adversary knows only the Byzantine nodes' own honest updates, and estimates
-// the mean and standard deviation from them. With a single Byzantine node the deviation is zero, so
-// the node sends its update unchanged.
+// As in the paper, the adversary estimates the mean and standard deviation only from the updates
+// that its own nodes would have sent if they were honest. A single Byzantine node therefore
+// estimates a deviation of zero, and sends its update unchanged.
 type ALIE struct {
 	Honest
 	// Deviations is the number of standard deviations to subtract (z in the paper). 0 selects the
@@ -35,13 +35,12 @@ func (a ALIE) Forge(r *Round) {
 	r.sendAll(mean)
 }
 
-// maxZ returns the paper's z_max, the shift in standard deviations, for n updates of which m are
-// Byzantine.
+// maxZ returns the attack's shift in standard deviations (z_max in the paper), for n updates of
+// which m are Byzantine. It returns 0 if the Byzantine nodes are already a majority.
 //
-// The Byzantine nodes need s = ⌊n/2+1⌋-m honest updates to form a majority. If the honest updates
-// are normally distributed, s of them lie at least z_max from the mean on one side: φ(z_max) =
-// (n-m-s)/(n-m), where φ is the normal distribution function. maxZ returns 0 if the Byzantine nodes
-// are already a majority.
+// To form a majority, the Byzantine nodes need s = ⌊n/2+1⌋-m honest updates to lie beyond their
+// own. Assuming that honest updates are normally distributed, this gives φ(z_max) = (n-m-s)/(n-m),
+// where φ is the normal distribution function.
 func maxZ(n, m int) float64 {
 	honest := float64(n - m)
 	share := (honest - float64(n/2+1-m)) / honest

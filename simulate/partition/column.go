@@ -12,10 +12,11 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Column gives each node all the examples that share one value in a column, such as one region,
-// user or device. If there are fewer nodes than values, randomly chosen values share a node. If
-// there are more nodes, the largest sets of examples are split at random. An empty Name selects the
-// column that identifies the examples' owners (Examples.Natural).
+// Column partitions examples by their value in one column, so that each node gets one region, user
+// or device, for example. If there are fewer nodes than values, some nodes get several values,
+// chosen at random. If there are more nodes than values, the largest groups of examples are split
+// at random. If Name is empty, the column that identifies the examples' owners (Examples.Natural)
+// is used.
 type Column struct{ Name string }
 
 // groups returns, for each example, the index of its value in the column.
@@ -46,8 +47,7 @@ func (c Column) groups(x Examples) ([]int32, error) {
 func (c Column) Nodes(x Examples) int {
 	groups, err := c.groups(x)
 	if err != nil {
-		// Nodes cannot return an error. The later call to Divide fails in the same way and reports
-		// it.
+		// This method has no error result. Divide is called later and reports the same error.
 		return 1
 	}
 	seen := map[int32]bool{}

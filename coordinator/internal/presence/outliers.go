@@ -26,9 +26,9 @@ func sanitizeOutliers(reported []*choirv1.OddColumn) (clean []*choirv1.OddColumn
 	return clean
 }
 
-// OutlierNodes returns the nodes, sorted by name, that have reported to any coordinator that their
-// numeric columns differ greatly from the job's statistics. It always returns nil for a masked or
-// private job.
+// OutlierNodes returns the nodes whose numeric columns differ greatly from the job's statistics,
+// sorted by name. It uses the reports that nodes have sent to any coordinator. It always returns
+// nil for a masked or private job.
 func (p *Tracker) OutlierNodes(
 	ctx context.Context, s *state.State, j *state.Job,
 ) []*choirv1.OddNode {

@@ -95,10 +95,10 @@ func (rs *Rounds) recordWeights(ctx context.Context, all []*choirv1.FileWeights)
 	return nil
 }
 
-// matchLegacyFiles checks whether a model that an operator has uploaded is a copy of a model file
-// from before protocol version 4. The audit log has no weights digest for such files, so it records
-// the digest for each match. If a recall order covers these weights, it returns that order.
-// Otherwise it returns nil.
+// matchLegacyFiles checks whether an uploaded model is a copy of a model file from before protocol
+// version 4. The audit log has no weights digest for such old files, so matchLegacyFiles records
+// one for each file that matches. It returns the recall order that covers the model's weights, or
+// nil if there is none.
 func (rs *Rounds) matchLegacyFiles(
 	ctx context.Context, m *model.Model, file []byte,
 ) (*audit.Order, error) {
@@ -109,8 +109,8 @@ func (rs *Rounds) matchLegacyFiles(
 	s := rs.Replica.State()
 	older, recall := legacyFiles(s), s.RecallOfWeights(weights)
 	if !protocol.WeightDigests.In(s.Speaks()) {
-		// The federation's protocol version is too old to record weights digests. Matching then
-		// serves only to detect a copy of a recalled model, so skip all other files.
+		// At this protocol version, weights digests cannot be recorded. The only remaining purpose
+		// of matching is to detect a copy of a recalled model, so keep only the recalled files.
 		maps.DeleteFunc(older, func(id state.Digest, _ legacyFile) bool { return s.RecallOf(id) == nil })
 	}
 	var found []*choirv1.FileWeights
@@ -202,12 +202,13 @@ func keptModels(s *state.State) map[state.Digest]bool {
 type modelMetadata struct {
 	name, unseen string
 	thresholds   model.Thresholds
-	job          string // job is the job's name. Only the model of an external trainer contains it.
+	job          string // name of the job; set only for the models of external trainers
 }
 
-// matchingFiles returns the digests of the older model files that have the same weights as model m.
-// The files themselves may have been deleted. It therefore encodes m with each plausible
-// combination of metadata and variant name, and looks up the resulting digest.
+// matchingFiles returns the digests of the model files in `older` that have the same weights as
+// model m. The files may have been deleted, so it compares digests rather than contents. It encodes
+// m with each plausible combination of metadata and variant name, and looks up the digest of each
+// encoding.
 func matchingFiles(
 	s *state.State, m model.Model, older map[state.Digest]legacyFile,
 ) (ids []state.Digest) {
@@ -232,9 +233,9 @@ func matchingFiles(
 	return ids
 }
 
-// candidateMetadata returns guesses for the metadata in the older model files, based on the
-// settings of the jobs that produced them. The settings of a deleted job are no longer available.
-// For such a job it makes two guesses: the settings in model m, and empty settings.
+// candidateMetadata guesses what metadata the given model files contained. It derives each guess
+// from the settings of the job that produced a file. If that job has been deleted, it makes two
+// guesses: one with the settings of model m, and one with empty settings.
 func candidateMetadata(
 	s *state.State, m *model.Model, older map[state.Digest]legacyFile,
 ) map[modelMetadata]bool {

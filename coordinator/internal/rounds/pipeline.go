@@ -37,13 +37,13 @@ const adoptionWindow = time.Minute
 // update may overtake them.
 const nextKeysTimeout = 20 * time.Millisecond
 
-// nextAttempt identifies the next round's attempt, for which nodes exchange keys in advance during
-// the current masked round.
+// nextAttempt identifies the first attempt at the next round. Nodes exchange their masking keys for
+// that attempt in advance, during the current round.
 type nextAttempt struct {
 	// key identifies the attempt. It is nil if no keys are exchanged in advance.
 	key *choirv1.RoundKey
-	// work is a digest that each node signs together with its keys, which binds the keys to this
-	// attempt.
+	// `work` is a digest that each node signs together with its masking keys, so that the keys are
+	// valid only for this attempt.
 	work [32]byte
 }
 
@@ -79,9 +79,9 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 		return next
 	}
 	isTally := func(number uint64) bool { return p.Round(r.Kind, number, 0).Tally != nil }
-	// Some rounds sum unweighted counts instead of weighted updates. A node announces a weight
-	// together with its keys, and that weight has a different meaning in the two kinds of round.
-	// Keys therefore cannot be prepared if only one of the two rounds sums counts.
+	// Do not prepare keys if one of the two rounds sums counts and the other sums weighted updates.
+	// A node announces its weight together with its keys, and that weight means something different
+	// in each kind of round.
 	if isTally(r.Number) != isTally(r.Number+1) {
 		return next
 	}
@@ -90,9 +90,9 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 	return next
 }
 
-// prepare adds the next round's masking groups to c, the command that closes the current round to
-// updates. It does so only if every invited node has delivered its update, has sent keys for the
-// next round, and can be placed in a group.
+// prepare adds the next round's masking groups to the command c, which stops the current round from
+// accepting updates. It adds nothing unless every invited node has delivered its update, has sent
+// keys for the next round, and can be placed in a group.
 func (m maskedAggregation) prepare(ctx context.Context, c *choirv1.CutRound) error {
 	r := m.current()
 	if m.setup.next().key == nil || len(r.Accepted) < len(r.Cohort) {
@@ -133,8 +133,7 @@ func (m maskedAggregation) awaitNextKeys(
 
 func (plainAggregation) prepare(context.Context, *choirv1.CutRound) error { return nil }
 
-// sinceNextGroups returns the time since round r committed the masking groups that it prepared for
-// the next round.
+// sinceNextGroups returns how long ago round r prepared the next round's masking groups.
 func (rs *Rounds) sinceNextGroups(r *state.Round) time.Duration {
 	return rs.Config.Now().Sub(time.UnixMilli(r.Masks.AheadAt))
 }
@@ -153,9 +152,9 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 		return
 	}
 	if cmp.Or(j.Shadow.Blob, j.Model) == last.Start() {
-		// The model has not changed since the last round. A node without a fixed set does not
-		// evaluate the same model twice, but it announced an evaluation when it sent its keys in
-		// advance. Start with fresh keys instead.
+		// Start with fresh keys, because the model has not changed since the last round. The nodes
+		// announced an evaluation when they sent their keys in advance. However, a node outside a
+		// fixed set never evaluates the same model twice.
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
@@ -174,10 +173,10 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	}
 }
 
-// Adopter finds the round to which a node's request belongs. During round r, a node may send keys
-// or shares in advance for the next round. If the next round has opened with those keys, Adopter
-// returns that round, and req rewritten as an ordinary request for it. Otherwise it returns r and
-// req unchanged.
+// Adopter returns the round that should handle a node's request, and the request to pass to it.
+// These are normally r and req. However, req may hold keys or secret shares that were sent in
+// advance for the next round. If that round has opened with the prepared keys, Adopter returns it,
+// and rewrites req as an ordinary request for it.
 func Adopter(
 	j *state.Job, r *state.Round, req *choirv1.ExchangeRequest,
 ) (*state.Round, *choirv1.ExchangeRequest) {
@@ -191,9 +190,9 @@ func Adopter(
 	return next, &choirv1.ExchangeRequest{Key: next.Key(j.Name), Step: req.Step, Message: req.Message}
 }
 
-// replyAhead implements Reply for keys or shares that a node has sent in advance for the next
-// round. It handles the cases in which that round has not opened yet, or has opened with fresh
-// keys.
+// replyAhead is like [Rounds.Reply], but for keys or secret shares that a node has sent in advance
+// for the next round. It is used if that round has not opened yet, or has opened without the
+// prepared keys.
 func (rs *Rounds) replyAhead(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
 ) (*choirv1.ExchangeReply, error) {
@@ -204,8 +203,8 @@ func (rs *Rounds) replyAhead(
 		return over, nil
 	case r.Phase == state.PhaseOpen && rs.Next(s, j.Name, r) != nil:
 		return nil, nil
-	// No groups were prepared for the next round, or they have expired. The age is measured against
-	// the leader's timestamp, so the limit is doubled to allow for clock skew.
+	// No groups were prepared for the next round, or they have expired. Their timestamp comes from
+	// the leader's clock, so allow twice the usual age in case this coordinator's clock differs.
 	case r.Masks.Ahead.IsZero() || rs.sinceNextGroups(r) > 2*adoptionWindow:
 		return over, nil
 	case req.Step == stepShares:

@@ -20,9 +20,9 @@ import (
 // while it waits.
 const scheduleCheckInterval = time.Second
 
-// awaitNextRun starts the next run of an idle recurring job if that run is due by this
-// coordinator's clock. It starts a trial earlier if the last run's results suggest one. Otherwise
-// it waits for at most scheduleCheckInterval and returns.
+// awaitNextRun starts the next run of an idle recurring job, if that run is due by this
+// coordinator's clock. If the run is not due yet, it starts a trial if the last run's results call
+// for one. If there is nothing to start, it waits for at most scheduleCheckInterval.
 func (rs *Rounds) awaitNextRun(ctx context.Context, term uint64, j *state.Job) error {
 	s, now := rs.Replica.State(), rs.Config.Now().UnixMilli()
 	plan, ok := rs.trialOf(ctx, s, j, now)
@@ -98,30 +98,29 @@ func (rs *Rounds) scheduledPlan(
 		return review.Plan{}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
-	// This is a regular run, not a trial. Always give a reason (Why), because a Plan with no field
-	// set would be read as "this run has no plan".
+	// This is a regular run, not a trial. Always set plan.Why, because a zero Plan would mean that
+	// the run has no plan.
 	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due)
 	return plan
 }
 
-// mayPlan reports whether a job's next run may follow a run plan, such as training on a window of
-// recent rows.
+// mayPlan reports whether a job's next run may follow a plan, such as training only on recent rows.
 //
-// Plans have a privacy cost: subtracting the sums over two different windows reveals extra
-// information about the rows. Collecting statistics a second time has the same risk. A masked job
-// may therefore use plans only if its job terms allow it to collect new statistics.
+// Plans have a privacy cost: the difference between the sums over two ranges of rows reveals extra
+// information. Collecting statistics a second time has the same risk. A masked job may therefore
+// use plans only if its job terms allow it to collect new statistics.
 func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
 	spec := j.MustSpec()
 	return s.RunsByPlan(j) && j.MayRenew() && !skipsPlansFor(s, spec,
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
 }
 
-// skipsPlansFor reports whether a job should train on all rows, without a run plan, for the sake of
-// nodes that are too old to support plans. The older argument lists these nodes.
+// skipsPlansFor reports whether a job should train on all rows because some nodes (`older`) are too
+// old to follow a plan, such as training only on recent rows.
 //
-// The job normally does so, with one exception. If the served release was trained on recent rows
-// only, a run on all rows would bring the outdated rows back. The job then keeps its plans and
-// excludes the old nodes, provided that enough other nodes remain.
+// If there are such nodes, the result is normally true. It is false if the served release was
+// trained only on recent rows and the job has enough nodes without the old ones. The job then
+// excludes the old nodes rather than train on outdated rows again.
 func skipsPlansFor(s *state.State, spec *choirv1.JobSpec, older []string) bool {
 	served, _ := s.Baseline(spec)
 	return len(older) > 0 && (served.Train == review.Window{} || dependsOnNodes(s, spec, older))
@@ -144,9 +143,9 @@ func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []
 	})
 }
 
-// CheckPlan returns an error if a job's current run has a plan (such as training on recent rows
-// only) and a node is too old to follow it. Such a node would read all its rows, and would count
-// rounds from the start of the job instead of the run. The speaks argument is the node's protocol
+// CheckPlan returns an error if a node is too old to follow the plan of a job's current run, such
+// as a plan to train only on recent rows. An old node would read all its rows, and would count
+// rounds from the start of the job instead of the start of the run. `speaks` is the node's protocol
 // version, or 0 if the node is offline.
 func CheckPlan(j *state.Job, speaks uint32) error {
 	if j.Began == 0 {
@@ -186,10 +185,10 @@ func (rs *Rounds) DescribeRun(
 	}
 }
 
-// WhyUnplanned returns notes for the status of a recurring job that cannot adapt to concept drift,
-// for example by training on recent rows only. The notes give the cause and the fix. They also
-// cover a job that adapts but must exclude outdated nodes. WhyUnplanned returns nil if there is no
-// such problem, or if this kind of job never adapts.
+// WhyUnplanned explains why a recurring job cannot adapt to concept drift, and how to fix that. It
+// also reports if the job can adapt only by excluding nodes that run an old version of choir. The
+// result is a list of notes for the job's status. It is nil if there is no such problem, or if this
+// kind of job never adapts.
 func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string {
 	spec := j.MustSpec()
 	switch {

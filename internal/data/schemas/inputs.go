@@ -64,8 +64,7 @@ func (b *RowBuffer) make(n, width int) []Row {
 }
 
 // Unseen is a callback for a value that a column does not accept, such as a new category or an
-// out-of-range number. The third argument describes the problem. The fourth describes what was used
-// in place of the value.
+// out-of-range number. `why` describes the problem, and `taken` describes the replacement value.
 type Unseen func(column string, row int, why, taken string)
 
 // RowsFromInputs builds n rows from the inputs of a prediction request. Each input is a column of n
@@ -176,9 +175,9 @@ func setMissing(values []float64) {
 	}
 }
 
-// plain is the fast path for reading a column's values into many rows. It stops at the first value
-// that is missing, is not accepted by the column or has the wrong type. It returns the number of
-// values read; fromValues handles the rest.
+// plain is the fast path for copying one column's values into the rows. It stops at the first value
+// that is missing, invalid or of the wrong type, and returns the number of values copied. The
+// caller parses the remaining values with fromValues.
 func (c *Column) plain(v *Values, rows []Row, place int) int {
 	switch {
 	case c.Kind == Numeric && v.Numbers != nil:
@@ -208,9 +207,9 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 	return min(len(rows), v.Len())
 }
 
-// fromValues parses the value of row k and writes the result to the slice. A value that the column
-// does not accept is normally an error. If the callback is not nil, such a value is instead
-// replaced where possible, and reported to the callback.
+// fromValues parses the value of row k and writes it to `into`. A value that the column does not
+// accept is an error if `unseen` is nil. Otherwise the value is replaced where possible, and
+// reported to `unseen`.
 func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (err error) {
 	switch {
 	case v.Mixed != nil:
@@ -241,8 +240,8 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 // categories or within its range.
 type unseenError struct {
 	why string
-	// The field instead holds the replacement for the rejected value, or nil if there is none. The
-	// replacement for a sequence may be shorter than the column, and is then padded with leading
+	// `instead` holds the replacement for the rejected value, or nil if there is none. If the
+	// replacement for a sequence is too short for the column, it is later padded with leading
 	// zeros.
 	instead []float64
 	// newID is true if the value is a valid id that the column does not have yet, because it is

@@ -11,9 +11,9 @@ import (
 type ids struct {
 	exponent int      // first line with an id in exponent notation
 	line     int      // first line with an id of more than 15 digits
-	long     []string // distinct ids of over 15 digits; at most minZerosAfterKept are stored
-	// zeros is the total number of digits after the 15th in the ids in long. Those digits are all 0
-	// unless kept is true.
+	long     []string // the first few distinct ids with more than 15 digits
+	// zeros counts the digits after the 15th, summed over the ids in `long`. All these digits are 0
+	// unless `kept` is true.
 	zeros int
 	// kept is true if some id has a non-zero digit after the 15th, which shows that the id was not
 	// rounded.
@@ -25,16 +25,17 @@ type ids struct {
 
 const (
 	keptDigits = 15
-	// A spreadsheet replaces every digit after the 15th with 0. minZeros is the number of such
-	// zeros, summed over distinct ids, that counts as proof of rounding. Intact ids have that many
-	// zeros by chance in one file in ten thousand.
+	// A spreadsheet replaces every digit after the 15th with 0. Ids are considered rounded if the
+	// distinct ids have at least minZeros such zeros in total. In a file with intact ids, this
+	// happens by chance once in ten thousand times.
 	minZeros = 4
-	// If a table's long ids have been intact so far, stronger evidence of rounding is needed,
-	// because the table may receive thousands of small batches. Either of the following is enough:
+	// minZerosAfterKept is a stricter threshold, for a table whose long ids have been intact so
+	// far. Such a table may receive thousands of small batches, each of which could look rounded by
+	// chance. Its ids are considered rounded in either of these cases:
 	//
-	//   - at least minZerosAfterKept zeros after the 15th digit, in at least severalIDs distinct
-	//     ids
-	//   - minZerosAfterKept distinct ids that look rounded
+	//   - At least severalIDs distinct ids have a total of minZerosAfterKept zeros after the 15th
+	//     digit.
+	//   - At least minZerosAfterKept distinct ids look rounded.
 	minZerosAfterKept = 6
 	severalIDs        = 3
 
@@ -67,9 +68,9 @@ func (d *ids) observe(line int, text string) {
 	}
 }
 
-// Rounded records the first line on which an id is stored as a number and looks rounded. Line 0
-// means that there is no such id. Only workbook and Parquet readers can detect this. The float
-// argument is true if the number's type cannot hold all digits of the id.
+// Rounded records the first line whose id is stored as a number and looks rounded, or 0 if there is
+// none. Only workbook and Parquet readers can detect such ids. `float` is true if the numeric type
+// cannot hold all digits of the id.
 func (c *Column) Rounded(line int, float bool) { c.ids.number, c.ids.float = line, float }
 
 // hasLossyExponent reports whether text is a number in exponent notation that has lost digits. It
@@ -86,9 +87,8 @@ func hasLossyExponent(text string) bool {
 
 // check returns a warning if the column's ids look rounded, and otherwise nil.
 //
-// It also copies Note.Digits from the earlier imports to the new file's note. That field records
-// whether long ids were intact, and would otherwise be lost when the earlier imports are deleted or
-// expire.
+// It also sets note.Digits, which records whether the table's long ids have been intact. The value
+// is carried over from earlier imports, so that it survives when they are deleted or expire.
 func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 	note.Digits = past.digits
 	found := &Warning{Kind: Rounded, Level: Certain, Hint: "different ids may have become " +

@@ -11,10 +11,10 @@ type TypicalRange struct {
 	Max float64 `json:"Most"`
 }
 
-// UnitCheck detects whether a table's column uses a different unit than other nodes, by comparing
-// its numbers with the range in Typical. The difference may affect most rows, some imports, or only
-// the newest rows. Pass it the numbers in arrival order, and call EndImport between imports. A zero
-// value with Typical set is ready for use.
+// UnitCheck detects whether a column uses a different unit on this node than on other nodes. It
+// compares the column's values with the range in `Typical`, which is the only field that must be
+// set. The different unit may affect most rows, some imports, or only the newest rows. Add the
+// values in arrival order, and call EndImport between imports.
 type UnitCheck struct {
 	Typical TypicalRange
 
@@ -22,23 +22,23 @@ type UnitCheck struct {
 	up, down side
 }
 
-// side tracks the outliers in one direction, either above or below the typical range. An outlier is
-// a number that is outside that range by a factor of 32 or more (jumpSteps).
+// side tracks a column's outliers in one direction, either above or below the typical range. An
+// outlier is a value that is outside that range by a factor of 32 or more (jumpSteps).
 //
-// It also finds the stretches of consecutive numbers in which outliers most outnumber the other
-// values. The method is Page's CUSUM, as in the cusum type.
+// It also finds stretches of consecutive values that are mostly outliers, using Page's CUSUM
+// method.
 type side struct {
-	all, current segment // all numbers of the table, and those of the current import
-	newest       segment // the most recent numbers, as far back as outliers are the majority
-	imports      segment // the most recent imports, as far back as outliers are the majority
-	best         segment // the consecutive imports in which outliers most outnumber other values
+	all, current segment // the column's values in the table and in the current import
+	newest       segment // the latest stretch of values that are mostly outliers
+	imports      segment // the latest stretch of imports whose values are mostly outliers
+	best         segment // the stretch of imports with the largest excess of outliers
 }
 
 // segment summarises consecutive numbers.
 type segment struct {
 	n, outliers         int
 	steps, outlierSteps int
-	// lead is the count of outliers minus the count of other numbers. A number that repeats the
+	// `lead` is the number of outliers minus the number of other values. A value that repeats the
 	// previous one is not counted.
 	lead         int
 	rises, falls int
@@ -50,8 +50,8 @@ func (s *segment) add(o segment) {
 	s.lead, s.rises, s.falls = s.lead+o.lead, s.rises+o.rises, s.falls+o.falls
 }
 
-// extend appends the numbers that o summarises to s. If outliers are then no longer the majority,
-// it empties s, so that a new stretch of outliers can start.
+// extend adds segment o to the end of s. If outliers are not the majority in the combined segment,
+// extend resets s to empty.
 func (s *segment) extend(o segment) {
 	s.add(o)
 	if s.lead <= 0 {
@@ -95,9 +95,9 @@ func (a *UnitCheck) EndImport() {
 	}
 }
 
-// Check returns a warning if the column's unit seems to differ from that of the typical range, and
-// otherwise nil. Call it after the last number. The argument names the source of the typical range,
-// for use in the message.
+// Check returns a warning if the column seems to use a different unit than the range in a.Typical.
+// Otherwise it returns nil. Call it after the last number. `others` tells the reader of the warning
+// where that range came from.
 func (a *UnitCheck) Check(others string) *Warning {
 	a.EndImport()
 	if subject, outliers := a.up.check(); outliers.n > 0 {
@@ -127,9 +127,9 @@ func (s *side) check() (subject string, _ segment) {
 	return "", segment{}
 }
 
-// isSignificant reports whether a segment has too many outliers to be chance, and its scale also
-// differs from the rest of the table. The second condition prevents a warning when a shop whose
-// prices are always high has a good week.
+// isSignificant reports whether a segment meets two conditions: it has too many outliers to be
+// chance, and its scale differs from the rest of the table. The second condition prevents a warning
+// when a shop whose prices are always high has a good week.
 func (s *side) isSignificant(part segment) bool {
 	rest := s.all.n - part.n
 	if rest < minHistory || float64(part.lead) < 8+2*math.Log(float64(s.all.n)) {
@@ -139,8 +139,8 @@ func (s *side) isSignificant(part segment) bool {
 	return math.Abs(steps) >= jumpSteps-driftSteps/2.
 }
 
-// stepsAbove returns how many histogram steps the outliers lie above the given magnitude, on
-// average.
+// stepsAbove returns the mean distance by which the outliers exceed `size`, on a logarithmic scale.
+// Two steps on that scale are a factor of 2.
 func (s segment) stepsAbove(size float64) float64 {
 	return float64(s.outlierSteps)/float64(s.outliers) - float64(stepOf(size))
 }

@@ -18,13 +18,13 @@ type ColumnCounts struct {
 	Columns  []ColumnCount
 }
 
-// ColumnCount holds one node's counts of data problems in one column. The fields are documented in
-// the Column type. It contains no values from the data.
+// ColumnCount holds one node's counts of data problems in one column. It contains no values from
+// the data. See [Column] for the meaning of the fields.
 type ColumnCount struct {
 	LeftOutRows, LeftOutValues, Beyond int64
-	// PastBeyond is an upper bound on how many values were already out of range in the rows from
-	// which the column statistics were computed. It shows whether the current count (Beyond) is
-	// unusually high.
+	// PastBeyond is an upper bound on the number of out-of-range values at the time when the column
+	// statistics were computed. It is the reference for deciding whether the current number
+	// (`Beyond`) is unusually high.
 	PastBeyond int64
 }
 
@@ -32,9 +32,8 @@ type ColumnCount struct {
 // column. The header holds LeftOutRows, CheckedRows, PastRows, and a flag that is 1 if PastRows is
 // positive.
 //
-// PastRows and PastBeyond are the same on all nodes that report them, so aggregation multiplies
-// them by the number of those nodes. The sum of the flags is that number, and dividing by it
-// recovers the original values.
+// All nodes that set the flag send the same PastRows and PastBeyond. To recover these values after
+// aggregation, divide their sums by the sum of the flags.
 const columnsHeaderLen, countsPerColumn = 4, 4
 
 // ColumnsLen returns the number of integers that encode a node's ColumnCounts for the schema s.
@@ -49,9 +48,9 @@ func (c *ColumnCounts) Integers() []int64 {
 	return all
 }
 
-// readColumns decodes the sum of the nodes' ColumnCounts into r. It is normal for a few values to
-// fall outside the range of a column's statistics. Their count (Column.Beyond) is therefore kept
-// only if such values have become significantly more frequent.
+// readColumns decodes the sum of the nodes' ColumnCounts into r. It keeps a column's count of
+// out-of-range values only if such values have become significantly more frequent, because a few of
+// them are normal.
 func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	r.LeftOutRows, r.CheckedRows = sums[0], sums[1]
 	nodes := max(sums[3], 1)

@@ -21,17 +21,18 @@ type Round struct {
 	// histograms, instead of parameter changes. These ranges are tighter than Limit, which makes
 	// masked updates smaller. Tally is nil in other rounds.
 	Tally family.Bounded
-	// WeightCap is the job's weight_cap setting. It is used when nodes send counts (see Tally) and
-	// publish an upper bound on their number of examples. A node with more examples than WeightCap
-	// hides that number instead.
+	// WeightCap is the job's weight_cap setting. It applies to rounds in which nodes send counts,
+	// such as tree histograms. In such a round, a node announces an upper bound on how many
+	// examples it has. The bound is at most WeightCap; a node that may exceed WeightCap announces
+	// no bound.
 	WeightCap int64
 	// Means is true if the update's scalars are averaged over the nodes, as in training rounds.
 	// Each scalar is then split into a high and a low part, and both parts are multiplied by the
 	// update's weight.
 	Means bool
-	// Counts is the number of scalars at the end of an update that are counts of examples, such as
-	// histogram bins. Such a count cannot exceed the update's weight, so it needs fewer bits than
-	// other scalars.
+	// Counts is the number of an update's trailing scalars that hold numbers of examples, such as
+	// histogram bins. These scalars cannot exceed the update's weight, so they need fewer bits than
+	// the others.
 	Counts int
 	// Outputs is the number of outputs of the evaluated model.
 	Outputs int
@@ -39,13 +40,14 @@ type Round struct {
 	// update, and are summed only over the node's fixed set.
 	SeparateEvaluations bool
 
-	// Adaptive is true if the job uses the adaptive codec, which compresses updates, and this round
-	// is allowed to use it. A compressed sum can overflow, and the round must then be repeated.
-	// Some rounds cannot be repeated without a loss of privacy; see isDeterministic. Rotates checks
-	// further conditions.
+	// Adaptive is true if this round may compress updates with the adaptive codec. It is false if
+	// the job does not use that codec. It is also false if repeating the round would leak
+	// information (see isDeterministic), because a compressed sum can overflow and force a repeat.
+	// [Round.Rotates] checks further conditions.
 	Adaptive bool
-	// Steps holds the quantisation step for compressing each vector, as an exponent that
-	// intcodec.CheckStep has validated. If Steps is empty, the vectors are sent uncompressed.
+	// Steps holds one quantisation step size per vector, for compression. Each is given as an
+	// exponent, and has passed intcodec.CheckStep. If Steps is empty, the vectors are sent
+	// uncompressed.
 	Steps []int32
 	// Spacing is the distance between adjacent points of the vectors' quantisation grid.
 	Spacing float64
@@ -56,8 +58,8 @@ type Round struct {
 	banded    bool     // whether adjacent bins of evaluation histograms are merged; see bandEdges
 	members   []uint64 // weights of all members of the group; set by ForGroup
 	threshold int
-	// public is the upper bound on its number of examples that a node publishes when it sends
-	// counts (see Tally). SetPublicWeight sets it.
+	// `public` is an upper bound on the node's number of examples. The node announces it in rounds
+	// that sum counts, such as tree histograms. SetPublicWeight sets it.
 	public uint64
 }
 
@@ -96,14 +98,12 @@ func Cipher(m mechanism.Masks) secagg.Cipher {
 	return secagg.AES
 }
 
-// hiddenExamplesWeight is the weight that a node announces when it does not reveal any bound on its
-// number of examples. It is used only if nodes send counts such as tree histograms (see
-// family.Tally).
+// hiddenExamplesWeight is the weight that a node announces to keep its number of examples secret.
+// It is used only in rounds in which nodes send counts, such as tree histograms.
 const hiddenExamplesWeight = fedavg.MaxWeight
 
-// weight returns the aggregation weight of an update, given the weight that its node announced
-// during the key exchange. The two are equal unless nodes send counts (see Round.Tally), which are
-// added with weight 1.
+// weight returns the aggregation weight of an update. This is normally the weight that the node
+// announced during the key exchange. It is 1 if nodes send counts, such as tree histograms.
 func (r Round) weight(announced uint64) int64 {
 	if r.Tally != nil {
 		return 1
@@ -123,10 +123,12 @@ func (r Round) CheckWeight(announced uint64) error {
 	return nil
 }
 
-// checkGroup validates the weights of a group's members, and the unit to whose multiples they round
-// their weighted values. The unit must be a power of two, so that the encoding is exact. It must
-// also be at least as large as every weight. Otherwise a node's values would still be recognisable
-// as multiples of its public weight, which could reveal them in the sum.
+// checkGroup validates a masking group's weights and its rounding unit. Each member rounds its
+// weighted values to multiples of that unit.
+//
+// The unit must be a power of two, so that the encoding is exact. It must also be at least as large
+// as every weight. Otherwise a node's values would remain recognisable as multiples of its public
+// weight, which could reveal them in the sum.
 func (r Round) checkGroup(unit uint64, weights []uint64) error {
 	if bits.OnesCount64(unit) != 1 || unit > fedavg.MaxWeight {
 		return fmt.Errorf("the rounding unit is %d; expected a power of two up to %d",

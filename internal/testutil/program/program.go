@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// Write writes an executable file that can be run immediately. It blocks forks while the file is
-// open. Otherwise a process forked by another test could inherit the descriptor, and Linux refuses
-// to execute a file that is open for writing.
+// Write writes an executable file that can be run immediately. While the file is open, Write
+// prevents this process from forking. Otherwise another test's child process could inherit the open
+// file, and Linux refuses to execute a file that is open for writing.
 func Write(path, text string) error {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

@@ -88,8 +88,8 @@ type Result struct {
 	// Rows is the number of rows on which each variant is compared with the teacher and checked
 	// against its quality gate.
 	Rows int `json:"rows"`
-	// MetricRows is the number of rows on which the metrics were computed, if those were separate
-	// validation rows. It is 0 if the metrics were computed on the rows counted in Rows.
+	// MetricRows is the number of separate validation rows on which the metrics were computed. It
+	// is 0 if the metrics were computed on the same rows as the quality gates.
 	MetricRows int       `json:"metric_rows,omitempty"`
 	Variants   []Variant `json:"variants"`
 }

@@ -21,18 +21,17 @@ type Split struct {
 	Note        string // explains the split to the user; may be empty
 }
 
-// SplitValidation decides how to use n validation rows when there are no public rows to train the
-// student on. Normally one half trains the student, and the other half checks the quality gates. If
-// the student can train on synthetic rows instead, all validation rows check the gates. Pass
-// requested = true to split the rows in that case too.
+// SplitValidation divides n validation rows between training the student and checking the quality
+// gates. It is used when there are no public rows. Normally each purpose gets half of the rows. If
+// the student can train on synthetic rows, all n rows go to the gates, unless `requested` is true.
 func SplitValidation(s *schemas.Schema, n int, requested bool) Split {
 	const minRows = 40
 	order, half, note := rand.New(rand.NewPCG(1, 1)).Perm(n), 0, ""
 	gathers := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Of != "" })
 	switch {
 	case compress.Synthesises(s) && !requested:
-	// Do not split the rows. Either customers' histories are built from several rows and would be
-	// broken up, or each half would be too small.
+	// Do not split the rows if the halves would be too small, or if splitting would break up
+	// customer histories that span several rows.
 	case gathers || n < minRows:
 		note = "the validation rows cannot be split to train a student; provide training rows with " +
 			"--public"

@@ -204,9 +204,9 @@ func (c calendar) holdoutCutoff(times []float64) float64 {
 	return math.NaN()
 }
 
-// nearestCutoff chooses the time at which the held-out rows start, and also returns the fraction of
-// times that are held out. That fraction is as close as possible to 1/holdoutEvery. The cutoff is
-// always the start of a period, such as a day. The callback maps a time to the start of its period.
+// nearestCutoff chooses the time at which the held-out rows start. The cutoff is always the start
+// of a period, such as a day; `start` maps a time to the start of its period. nearestCutoff also
+// returns the fraction of rows held out, which is as close as possible to 1/holdoutEvery.
 func nearestCutoff(times []float64, start func(float64) float64) (cut, share float64) {
 	for i := 1; i < len(times); i++ {
 		from, newer := start(times[i]), float64(len(times)-i)/float64(len(times))

@@ -122,8 +122,8 @@ func (m *int8Matrix) multiplyInParts(sums []int32, x []int8, rows int) {
 	}
 }
 
-// quantiseRows quantises rows of n values from x into q, each with its own scale. Rows in q start
-// stride bytes apart.
+// quantiseRows quantises the rows of x into q, and stores each row's scale in `scales`. A row has n
+// values. In q, the rows start `stride` bytes apart.
 func quantiseRows(q []int8, stride int, scales, x []float32, n int) {
 	for i := range scales {
 		scales[i] = kernel.QuantiseRow(q[i*stride:][:n], x[i*n:][:n])

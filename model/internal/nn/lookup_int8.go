@@ -22,8 +22,7 @@ func newTableInt8(ts []flat.Int8Tensor, dim int) tableInt8 {
 	return t
 }
 
-// add dequantises the given table row, multiplies it by the last argument and adds the result to
-// out.
+// add dequantises a table row, multiplies it by `share` and adds the result to `out`.
 func (t *tableInt8) add(out []float32, row int, share float32) {
 	kernel.AxpyInt8(out, share*t.scales[row], t.rows[row*t.dim:][:t.dim])
 }

@@ -103,7 +103,7 @@ type Trainer struct {
 	// backup holds the initial values of the parameters that training may change, so that they can
 	// be restored after an error.
 	backup         []float32
-	backupBuffer   []float32    // storage for backup if TrainConfig.Start cannot be used
+	backupBuffer   []float32    // memory for t.backup, unless TrainConfig.Start is used
 	matrix         memorySource // the examples passed to Train
 	pcg            rand.PCG
 	rng            *rand.Rand

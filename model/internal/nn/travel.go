@@ -16,13 +16,13 @@ var travelOptimisers = []string{"", "sgd", "gd", "momentum", "nesterov"}
 // distance is the sum of the learning rates of all steps, amplified by momentum. Weight decay and
 // clipping are ignored.
 //
-// The steps argument is the value of Training.Steps after cfg.Epochs epochs. The pull argument is
-// the coefficient of a proximal term, as in FedProx: each step's gradient is reduced by this
-// coefficient times the distance travelled so far.
+// `steps` is the total number of training steps in all epochs. `pull` is the coefficient of a
+// proximal term, as in FedProx. Each step's gradient is reduced by `pull` times the distance
+// travelled so far.
 //
-// Divided by cfg.Rate, the result is ‖a‖₁ from Wang et al. 2020 (FedNova, §4.1 and Table 1),
-// extended to learning rate schedules. It is undefined for adaptive optimisers, which scale each
-// parameter differently. For those, Travel returns an error that lists the supported optimisers.
+// The result divided by cfg.Rate is ‖a‖₁ from Wang et al. 2020 (FedNova, §4.1 and Table 1),
+// extended to learning rate schedules. Travel returns an error for adaptive optimisers, because
+// they scale each parameter differently.
 func (cfg *TrainConfig) Travel(steps int, pull float64) (float64, error) {
 	o := cfg.Optimiser
 	if !slices.Contains(travelOptimisers, o.Kind) {

@@ -28,16 +28,17 @@ type Fetcher struct {
 	// models are sent as diffs.
 	KeepAll bool
 
-	// task is the current task, including the job's full schema. It is nil outside Begin and End.
+	// task is the current task, including the job's full schema. Fetcher.Begin sets it, and
+	// Fetcher.End resets it to nil.
 	task *choirv1.Task
 	// schemaInBlob is true if the current job's schema is so large that it was sent as a separate
 	// blob.
 	schemaInBlob bool
 }
 
-// releases gives the Fetcher access to the releases that the node has saved or that have been
-// recalled. A task may need the same blob as a release. A saved blob then need not be downloaded,
-// and a recalled one must not be used.
+// releases lets the Fetcher check whether a blob that a task needs belongs to a release. If the
+// node has saved that release, the blob need not be downloaded. If the release has been recalled,
+// the blob must not be used.
 type releases interface {
 	// SavedBlob returns the content of the release that the node has saved on disk for the named
 	// model, if that release has the given blob id. Otherwise it returns nil.

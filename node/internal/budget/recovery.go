@@ -64,10 +64,10 @@ func (l *Ledger) DisableMirror() error {
 	return l.file.RemoveSpare()
 }
 
-// HoldIfLost handles a lost ledger, and does nothing if the ledger is intact. It rebuilds as much
-// as it can from the copy in successionFile. The node's recent spending is still unknown, so it
-// also adds a Hold, which blocks private jobs until the node owner accepts the audit log's record
-// (see TrustLog).
+// HoldIfLost recovers from a lost ledger, and does nothing if the ledger is intact. It rebuilds as
+// much as it can from the copy in successionFile. That copy may lack recent spending, so HoldIfLost
+// also blocks private jobs with a Hold. The Hold lasts until the node owner accepts the spending
+// shown in the audit log (see TrustLog).
 //
 // Set hasPaid if the node is known to have spent privacy budget. A missing ledger file is then
 // treated as lost rather than as empty.
@@ -78,8 +78,8 @@ func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, ha
 	}
 	var s ledgerState
 	e := &s.Succession
-	// If the ledger's backup copy is unreadable too, the origin of the rows is unknown. Block their
-	// budget as if they had been restored from an unknown node.
+	// If the copy of the ledger is unreadable too, the node cannot tell where its rows came from.
+	// Block private jobs from using the rows, as if they had been restored from an unknown node.
 	if l.successionCopy.ReadJSON(&s) != nil {
 		e.Holds = []Hold{{Until: today}}
 	}

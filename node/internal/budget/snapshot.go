@@ -17,16 +17,19 @@ import (
 // slices are shared, so code that changes a Snapshot must replace them rather than modify them in
 // place.
 type Snapshot struct {
-	// Alone is the spending in the worst case, in which no other node adds its share of the noise.
+	// Alone is the privacy budget spent in the worst case, in which no other node adds its share of
+	// the noise.
 	Alone dp.Account `json:"alone"`
-	// Honest is the spending assuming that pinned peers add their share of the noise.
+	// Honest is the privacy budget spent, assuming that the pinned peers add their share of the
+	// noise.
 	Honest      dp.Account            `json:"honest"`
 	Jobs        map[string]JobAccount `json:"jobs,omitempty"`
 	Unprotected []string              `json:"unprotected,omitempty"`
 	Succession  SuccessionState       `json:"estate"`
 }
 
-// JobAccount records a node's noised statistics and charges for one job.
+// JobAccount records the privacy budget that a node has spent on one job, and the noised statistics
+// that it computed for the job.
 type JobAccount struct {
 	protect.NoisedStats
 	Model string `json:"model"`
@@ -34,8 +37,8 @@ type JobAccount struct {
 	// job protects individual rows, and for jobs from before protocol version 3.
 	User   string `json:"user,omitempty"`
 	Rounds int64  `json:"rounds,omitempty"` // number of training rounds charged
-	// Days is used for jobs with a window. For each day, it counts the training rounds that have
-	// read the rows of that day.
+	// Days maps each day to the number of training rounds that have read that day's rows. It is
+	// used for private jobs that read only recent days.
 	Days dp.Counts `json:"days,omitzero"`
 	// Entered counts, for each day, how often the rows of that day were used to compute noised
 	// statistics.
@@ -48,19 +51,20 @@ type SuccessionState struct {
 	// be detected.
 	Serial uint64 `json:"serial,omitempty"`
 	Holds  []Hold `json:"holds,omitempty"`
-	// Lifted lists the holds that have ended because this node took over the old node's spending.
-	// Those old nodes can no longer spend budget, so restoring their backups again needs no new
-	// Hold.
+	// Lifted lists the holds on restored rows that ended when this node took over the previous
+	// node's privacy spending. That previous node can no longer spend budget, so its backups can be
+	// restored again without a new Hold.
 	Lifted []Hold `json:"lifted,omitempty"`
-	// Foreign lists the holds that were lifted because the rows came from another federation. This
-	// federation's audit log does not show what those rows have spent, so the holds are reinstated
-	// if the ledger is lost.
+	// Foreign lists the lifted holds on rows that came from another federation. If the ledger is
+	// lost, these holds are reinstated, because this federation's audit log does not show the
+	// privacy budget spent on those rows.
 	Foreign []Hold `json:"foreign,omitempty"`
-	// Entered lists the private jobs that, according to the audit log, used the rows before they
-	// were restored to this node. This node does not have the noised row counts of those jobs,
-	// because only the old machine stored them.
+	// Entered lists the private jobs that used the rows before the rows were restored to this node,
+	// according to the audit log. The noised row counts of those jobs were stored only on the old
+	// machine.
 	Entered []string `json:"entered,omitempty"`
-	// Logged maps job names to what the rows have spent in each job according to the audit log.
+	// Logged holds the privacy spending that the audit log records for the node's rows, by job
+	// name.
 	Logged map[string]protect.Spent `json:"logged,omitempty"`
 
 	// Successor is the node that takes over this node's ledger. It is empty unless this node has
@@ -90,8 +94,8 @@ type Hold struct {
 	// Lost is true if the node's ledger was lost. The Hold then blocks all rows, including those
 	// that arrive after Until.
 	Lost bool `json:"lost,omitempty"`
-	// Claim is the request that asks the coordinators to record this node as the old node's
-	// successor, which lifts the Hold. It is an encoded audit.Succeeded.
+	// Claim is a request to lift the Hold, encoded as an audit.Succeeded record. It asks the
+	// coordinators to record this node as the successor of the node that had the rows before.
 	Claim []byte `json:"claim,omitempty"`
 	// Refused is the reason why the last request to lift the Hold was rejected.
 	Refused string `json:"refused,omitempty"`
@@ -118,9 +122,9 @@ func (e SuccessionState) RefusalReason(days dp.Window) (text string, public *rea
 	return "", nil
 }
 
-// HasProtectedRows reports whether the node has restored rows that are still blocked by a Hold and
-// that need privacy protection. Rows need protection if they were covered by a privacy policy or
-// used in a private job.
+// HasProtectedRows reports whether a Hold still blocks any restored rows that need privacy
+// protection. Rows need protection if they were covered by a privacy policy or used in a private
+// job.
 func (e SuccessionState) HasProtectedRows() bool {
 	return slices.ContainsFunc(e.Holds, func(h Hold) bool { return !h.Quiet })
 }
@@ -131,9 +135,9 @@ func findHold(holds []Hold, key []byte) int {
 	return slices.IndexFunc(holds, func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// hold adds a Hold for rows that came from another node. It does nothing if this node has already
-// taken over that node's spending. If there is already a Hold for the same node, the two are
-// merged, and any pending request to lift it is kept.
+// hold records h, which blocks private jobs from using rows that came from another node. It does
+// nothing if this node has already taken over the other node's privacy spending. An existing Hold
+// for the same node is merged with h, and a pending request to lift that Hold is kept.
 func (e *SuccessionState) hold(h Hold) {
 	if h.Key != nil && findHold(e.Lifted, h.Key) >= 0 {
 		return
@@ -155,9 +159,9 @@ func withoutHold(holds []Hold, key []byte) []Hold {
 	return slices.DeleteFunc(slices.Clone(holds), func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// mergeMax merges another ledger of the same rows into b, keeping the higher value of each count.
-// The result is an upper bound on every row's spending, because a row that only one ledger covers
-// was charged only in that ledger.
+// mergeMax merges another ledger for the same rows into b, keeping the higher value of each count.
+// The result is an upper bound on the budget spent on any row. This also holds for a row that only
+// one ledger covers, because all charges for that row are in that ledger.
 func (b *Snapshot) mergeMax(to Snapshot) {
 	b.Alone, b.Honest = b.Alone.Max(to.Alone), b.Honest.Max(to.Honest)
 	jobs := map[string]JobAccount{}

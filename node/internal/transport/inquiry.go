@@ -47,20 +47,20 @@ const (
 type Backoff struct {
 	next time.Time
 	wait time.Duration
-	// paid is the earliest time at which the traffic limit allows another inquiry. AddTraffic moves
-	// it forward for each byte transferred.
+	// `paid` is the earliest time at which the traffic limit allows another call without a client
+	// certificate. AddTraffic makes it later for each byte transferred.
 	paid time.Time
 }
 
 // IsDue reports whether it is time for the next inquiry.
 func (p *Backoff) IsDue() bool { return !time.Now().Before(p.next) }
 
-// Postpone schedules the next inquiry and returns the delay until then. The delay starts at the
-// given duration (first) and doubles with each call.
+// Postpone schedules the next inquiry (a call without a client certificate), and returns the delay
+// until then. The delay starts at `first` and doubles with each call.
 //
-// The reached argument is false if no coordinator could be contacted. Such an inquiry causes almost
-// no traffic, so the delay stops growing at offlineInquiryPause. This lets the node reconnect
-// promptly after a long outage.
+// `reached` is false if no coordinator could be contacted. Such a failure causes almost no traffic,
+// so the delay stops growing at offlineInquiryPause. This lets the node reconnect promptly after a
+// long outage.
 func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	longest := maxInquiryPause
 	if !reached {

@@ -81,8 +81,8 @@ func environmentKeys() map[string]string {
 	return map[string]string{"name": "CHOIR_NAME", "address": "CHOIR_ADDRESS"}
 }
 
-// FromEnvironment returns the environment variable that overrides a configuration key. It returns
-// value if the variable is unset or empty.
+// FromEnvironment returns the value of the environment variable that overrides a configuration key.
+// If that variable is unset or empty, it returns `value`.
 func FromEnvironment(key, value string) string {
 	return cmp.Or(os.Getenv(environmentKeys()[key]), value)
 }

@@ -89,8 +89,8 @@ shop's rows are imported. Rows whose value is not listed in shops.yaml are skipp
 Example: choir data import --schema shop.yaml sessions.csv`
 }
 
-// ChooseNode selects the shop that the file is named after. If the file may contain the rows of
-// several shops, the selection is left to Run.
+// ChooseNode selects the node of the shop that the file is named after. If the file may contain the
+// rows of several shops, it selects nothing, and [Command.Run] chooses the nodes later.
 func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.combined = c.Combined(c.File); c.combined != nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 // NumberCounts collects evidence about a file's number format from its values.
 type NumberCounts struct {
 	decimalComma, decimalPoint int // counts of numbers that unambiguously use each decimal separator
-	commas, points             int // counts of numbers that contain each character anywhere
+	commas, points             int // how many numbers contain a comma, and how many a point
 }
 
 // Add updates the counts with the text of one number.
@@ -52,9 +52,8 @@ func (s *NumberCounts) Form(separator rune) string {
 	case s.decimalPoint > 0 && s.commas == 0:
 		return dialects.NumbersPoint
 	case s.decimalPoint > 0, separator == ',' && s.commas >= minCommas:
-		// Programs that write a decimal comma separate fields with semicolons. This file has
-		// decimal points or comma-separated fields, so the commas in its numbers are thousands
-		// separators.
+		// The commas in this file's numbers must be thousands separators. A file with decimal
+		// commas would have no decimal points, and would separate its fields with semicolons.
 		return dialects.NumbersGroupedByComma
 	}
 	return ""

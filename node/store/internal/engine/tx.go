@@ -28,13 +28,13 @@ type Tx struct {
 
 	// These maps hold the transaction's changes to the base state. A nil element means that the
 	// block, import or value was removed.
-	written map[uint64]*Block        // changed blocks, keyed by Block.Place
+	written map[uint64]*Block        // changed blocks, keyed by sequence number
 	imports map[string]*ImportRecord // changed import records, keyed by import id
 	values  map[string]*value        // changed values, keyed by name
 
 	added     []*ImportRecord // new imports, in the order in which they were added
 	appenders []*Appender
-	hints     map[FeedbackKey]uint64 // changes to the feedback index
+	hints     map[FeedbackKey]uint64 // new feedback index entries: each key's block number
 
 	ownBlobs map[uint64]bool // blobs that this transaction created and still uses
 	// pending holds the ciphertexts of the transaction's blobs that have not been written to the
@@ -67,7 +67,7 @@ type Tx struct {
 // before it starts the next.
 const FlushBytes = 1 << 20
 
-// ErrNoBlock is returned if no block has the requested Block.Place.
+// ErrNoBlock is returned if no block has the requested sequence number.
 var ErrNoBlock = errors.New("there is no such block")
 
 // Edit starts a transaction that holds the edit lock until it ends. The lock blocks the commits of
@@ -192,8 +192,8 @@ func (tx *Tx) SetSchema(schema *schemas.Schema) {
 // SetSchema or switch back to Base().Schema.
 func (tx *Tx) UseSchema(schema *schemas.Schema) { tx.schema = schema }
 
-// Block returns the block with the given Block.Place, including the transaction's changes. It
-// returns nil if there is no such block.
+// Block returns the block with the given sequence number, or nil if there is none. The result
+// reflects the transaction's changes.
 func (tx *Tx) Block(place uint64) *Block {
 	for _, a := range tx.appenders {
 		if a.place == place {
@@ -214,8 +214,8 @@ func (tx *Tx) Blocks() []*Block {
 	return byImport(merge(tx.base.state.Blocks, tx.written, comparePlace), tx.Imports())
 }
 
-// Changed reports whether the transaction has written, dropped or hidden rows of the block with the
-// given Block.Place.
+// Changed reports whether the transaction has written or dropped a block, or hidden any of its
+// rows. `place` is the block's sequence number.
 func (tx *Tx) Changed(place uint64) bool {
 	_, changed := tx.written[place]
 	return changed
@@ -224,7 +224,7 @@ func (tx *Tx) Changed(place uint64) bool {
 // Wrote reports whether the rows of b were written by this transaction.
 func (tx *Tx) Wrote(b *Block) bool { return tx.ownBlobs[b.body.id] }
 
-// Dropped returns the Block.Place of each block that the transaction has dropped.
+// Dropped returns the sequence numbers of the blocks that the transaction has dropped.
 func (tx *Tx) Dropped() (places []uint64) {
 	for place, b := range tx.written {
 		if b == nil {
@@ -237,7 +237,7 @@ func (tx *Tx) Dropped() (places []uint64) {
 // HasWrites reports whether the transaction has changed a block or a value.
 func (tx *Tx) HasWrites() bool { return len(tx.written)+len(tx.values) > 0 }
 
-// Read reads all rows, including hidden rows, of the block with the given Block.Place.
+// Read reads all rows of a block, including hidden rows. `place` is the block's sequence number.
 func (tx *Tx) Read(place uint64, into *Rows) error {
 	b := tx.Block(place)
 	if b == nil {
@@ -299,8 +299,8 @@ func (tx *Tx) DropBlock(place uint64) {
 	tx.setBlock(place, nil)
 }
 
-// write stores the given rows as the block at rows.place. The owner argument is the id of the
-// block's import.
+// write stores the given rows as the block whose sequence number is rows.place. `owner` is the id
+// of the import that the block belongs to.
 func (tx *Tx) write(owner string, rows *Batch) error {
 	body, err := tx.stage(rows.encode(tx.shape))
 	if err != nil {

@@ -44,9 +44,9 @@ type dryRun struct{ from, to *schemas.Schema }
 
 // DryRun makes Commit discard the transaction's changes.
 //
-// It can also simulate a change of schema. The first argument is the table's current schema, and
-// the second is the new schema, or nil for no change. With a new schema, Base reports that schema,
-// and Lock fails if the table's actual schema has changed in the meantime.
+// It can also simulate a change of schema. Pass the table's current schema as `from`, and the new
+// schema as `to` (nil for no change). Tx.Base then reports the new schema, and Tx.Lock fails if the
+// table's real schema has changed in the meantime.
 func (tx *Tx) DryRun(from, to *schemas.Schema) error {
 	tx.dry = &dryRun{from, to}
 	return tx.assumeSchema()

@@ -20,8 +20,8 @@ const (
 	Ordered State = iota // the erasure is still in progress; blocks all rows of the owner
 	Blocks               // blocks the owner's undated rows and rows dated before the erasure
 	Dated                // blocks only the owner's rows that are dated before the erasure
-	// Lifted blocks no rows. The tombstone is still kept, so that restoring an older backup does
-	// not block the owner again.
+	// A tombstone in the state Lifted blocks no rows. It is kept so that restoring an older backup
+	// does not block the owner's rows again.
 	Lifted
 )
 
@@ -29,10 +29,11 @@ const (
 type Tombstone struct {
 	State  State
 	Erased int64 // when the erasure was ordered
-	// Until is the latest timestamp at which a row is treated as dating from before the erasure.
+	// Until is a cutoff time. Rows with a timestamp at or before it are treated as older than the
+	// erasure.
 	Until int64
-	// Orders is the number of times that this owner has been erased. A tombstone returns to a
-	// stricter State only through a new erasure, which increments Orders.
+	// Orders is the number of times that this row owner has been erased. Once a tombstone has been
+	// relaxed, only a new erasure can make it stricter again.
 	Orders uint64
 }
 
@@ -59,10 +60,10 @@ type (
 	mark   [16]byte // identifies a row owner: the HMAC of the hash of the owner's id
 )
 
-// Tombstones holds all tombstones of a node. Each row owner is identified by an HMAC of their
-// hashed id. The outer map key is the HMAC secret, and the inner key is the HMAC. There can be
-// several secrets: the node's own, and those of any backups that it restored. Methods return
-// modified copies, so readers need no lock.
+// Tombstones holds all tombstones of a node. It maps an HMAC secret to the tombstones made with
+// that secret, which are keyed by the HMAC of the row owner's hashed id. A node has its own secret,
+// plus those of any backups that it has restored. Methods return modified copies, so readers need
+// no lock.
 type Tombstones map[secret]map[mark]Tombstone
 
 // marker computes the HMACs that identify row owners in Tombstones, using one secret. It is not
@@ -110,8 +111,8 @@ func (ts Tombstones) Find(who Person) (found Tombstone, ok bool) {
 }
 
 // Order starts an erasure. It returns a copy of ts in which the given person has a tombstone in the
-// state Ordered. The latest argument is the latest timestamp of that person's rows. The random
-// argument must be 32 random bytes, which become the HMAC secret if ts has no secret yet.
+// state Ordered. `latest` is the newest timestamp among that person's rows. `random` must hold 32
+// random bytes, which become the HMAC secret if ts has none yet.
 func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombstones {
 	next := ts.clone()
 	if len(next) == 0 {
@@ -129,8 +130,8 @@ func (ts Tombstones) Order(who Person, now, latest int64, random []byte) Tombsto
 }
 
 // Lift allows rows of an erased person to be imported again. It returns a copy of ts in which that
-// person's tombstones are relaxed to the given state, which must be Dated or Lifted. Tombstones of
-// unfinished erasures are not changed.
+// person's tombstones are relaxed to the state `to`, which must be [Dated] or [Lifted]. Tombstones
+// of unfinished erasures are not changed.
 func (ts Tombstones) Lift(who Person, to State) Tombstones {
 	next := ts.clone()
 	for s, stones := range next {
@@ -164,9 +165,9 @@ func (ts Tombstones) Orders() Tombstones {
 	return ts.where(func(_ secret, _ mark, t Tombstone) bool { return t.State == Ordered })
 }
 
-// Finish returns a copy of ts in which the given erasures are marked as complete. The argument must
-// be an earlier result of Orders. If a person has been erased again since that call, their new
-// erasure stays unfinished.
+// Finish returns a copy of ts in which the given erasures are marked as complete. `orders` must
+// come from an earlier call to [Tombstones.Orders]. If a person has been erased again since that
+// call, the new erasure stays unfinished.
 func (ts Tombstones) Finish(orders Tombstones) Tombstones {
 	next := ts.clone()
 	for s, stones := range orders {
@@ -194,9 +195,9 @@ func (ts Tombstones) Merge(backup Tombstones) Tombstones {
 	return next
 }
 
-// NotAppliedTo returns the tombstones in ts whose rows a backup may still contain. The argument
-// holds the tombstones that were saved in the backup. The result covers each erasure that was
-// unfinished, or had not been ordered yet, when the backup was made.
+// NotAppliedTo returns the tombstones in ts for erased rows that a backup may still contain. These
+// are the erasures that were unfinished, or had not been ordered yet, when the backup was made.
+// `backup` holds the tombstones that were saved in that backup.
 func (ts Tombstones) NotAppliedTo(backup Tombstones) Tombstones {
 	return ts.where(func(s secret, m mark, t Tombstone) bool {
 		then := backup[s][m]

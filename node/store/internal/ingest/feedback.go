@@ -25,9 +25,9 @@ type Outcome struct {
 	// copy of the row per item, and only the labels differ.
 	Rows   []schemas.Row
 	Basket bool // the outcome is a set of items, and more may be added later
-	// Undated is true if the client sent the row again with its feedback but without a timestamp,
-	// so that one was filled in after the prediction. If the row's owner has been erased, the row
-	// is then treated as older than the erasure.
+	// Undated is true if the row's real timestamp is unknown, because the client sent the row with
+	// its feedback but left the timestamp out. If the row's owner has been erased, such a row is
+	// treated as older than the erasure.
 	Undated bool
 	// Zoneless is true if the row's timestamp had no time zone. This matters if the row's owner has
 	// been erased: the timestamp may be a local time, so the row may predate the erasure even if it
@@ -38,18 +38,19 @@ type Outcome struct {
 // Taken describes the changes made by GrowByOutcomes.
 type Taken struct {
 	Added     [][]schemas.Row // the rows that were added for each outcome, as stored
-	Given     [][]int         // Given[i][k] is the index of row Added[i][k] in the Rows of outcome i.
+	Given     [][]int         // for each row in `Added`, its index in its Outcome.Rows
 	Corrected int             // number of rows that were relabelled or removed
-	// Before and After describe the outcomes that changed. Before holds all of their rows as they
-	// were stored before the call, and After holds all of their rows afterwards.
+	// Before holds the old rows of the outcomes that the call changed, and After holds their new
+	// rows. Both include all rows of those outcomes.
 	Before, After []schemas.Row
 	// Expired counts the rows that were skipped because they are older than the retention period.
 	// Blocked counts those that were skipped because their row owner was erased.
 	Expired, Blocked int
 
 	Grown growth.Grown // what the rows added to the table's schema
-	// Schema is the schema of the rows in Added, Before and After. It is nil unless the rows
-	// extended the table's schema, or had to be converted because a category was removed from it.
+	// Schema is the schema of the rows in the fields `Added`, `Before` and `After`. It is set only
+	// if the rows extended the table's schema, or were converted because the table had lost a
+	// category.
 	Schema *schemas.Schema
 }
 
@@ -95,14 +96,14 @@ type feedbackPlan struct {
 // feedbackRow is a stored or planned feedback row.
 type feedbackRow struct {
 	key   engine.FeedbackKey
-	place uint64 // Block.Place of the row's block; 0 for a new row
+	place uint64 // sequence number of the row's block; 0 for a new row
 	row   schemas.Row
 	meta  engine.Meta
 }
 
-// itemKey returns the feedback key under which row i of an outcome is stored, counting from 0. An
-// outcome that is a set of items has one row per item. The key is derived from the item's position
-// and not from its name, because feedback keys are not encrypted.
+// itemKey returns the key that identifies row i of an outcome in the feedback index, counting from
+// 0. An outcome has several rows if it is a set of items. The key uses the item's position rather
+// than its name, because these keys are not encrypted.
 func itemKey(id string, i int) engine.FeedbackKey {
 	if i > 0 {
 		id = fmt.Sprintf("%s#%d", id, i+1)
@@ -176,10 +177,10 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 	return nil
 }
 
-// noteGiven appends to p.Given the indexes for the outcome that was planned last. For each row that
-// this outcome added, it finds the row with the same label in the argument, which holds the
-// outcome's rows after conversion to the table's schema. The caller's original rows cannot be used,
-// because the conversion may change a label's category number.
+// noteGiven records in p.Given the position that each added row had in the most recently planned
+// outcome. It finds the positions by matching labels against `admitted`, which holds the outcome's
+// rows after conversion to the table's schema. The unconverted rows would not work, because
+// conversion may renumber the label's categories.
 func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	var given []int
 	at := p.schema.LabelPlace()
@@ -210,8 +211,8 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	return nil
 }
 
-// storedFeedback returns the feedback rows that are stored for the outcome with the given id. The
-// rows argument is a buffer that keeps the most recently read block for the next call.
+// storedFeedback returns the feedback rows that are stored for the outcome with the given id.
+// `rows` caches the most recently read block between calls.
 func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbackRow, err error) {
 	for {
 		key := itemKey(id, len(known))
@@ -281,7 +282,7 @@ func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
 	// later.
 	tx.UseReserve()
 	tx.AllowJournal(len(p.writes))
-	// Group the changes to stored rows by Block.Place. A change whose row is nil removes the stored
+	// Group the changes to stored rows by block. A removal is represented as a change with a nil
 	// row.
 	edits := map[uint64]map[engine.FeedbackKey]feedbackRow{}
 	for _, a := range p.removed {
@@ -321,9 +322,8 @@ func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
 	return tx.Commit()
 }
 
-// write appends a feedback row if it is new, and adds the row's key to the key index. It also
-// indexes a row whose label was corrected, because the label may be one of the key columns, in
-// which case the key has changed.
+// write appends a feedback row if it is new. It adds both new and corrected rows to the table's key
+// index. A corrected row needs indexing because its label may be one of the key columns.
 func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 	if a.row == nil {
 		return nil
@@ -415,15 +415,14 @@ func usualShares(st *engine.State) engine.Shares {
 	return usual
 }
 
-// partOf returns the split for row i of the outcome with the given id. The known argument holds the
-// rows that are already stored for this outcome. The first rule that applies decides:
+// partOf returns the split for row i of the outcome with the given id. `known` holds the rows that
+// are already stored for this outcome. The first rule that applies decides:
 //
-//   - If a stored row has the same label, its split is used, even if the label now has another
-//     position in the outcome.
-//   - If the row corrects the label of the stored row at position i, that row's split is used.
-//   - If the row has a key, the split is derived from the key, as in an import.
-//   - Otherwise the split is derived from the outcome's id, so that all rows of one outcome are in
-//     the same split.
+//   - If a stored row has the same label, that row's split is used, whatever its position.
+//   - If the row replaces the stored row at position i, that row's split is used.
+//   - If the table has key columns and the row has a key, the split is derived from the key, as in
+//     an import.
+//   - Otherwise all rows of the outcome share one split, which is derived from the outcome's id.
 func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) engine.Part {
 	at := p.schema.LabelPlace()
 	k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] })

@@ -27,8 +27,8 @@ type Source struct {
 	Shares engine.Shares // split proportions; zero means DefaultShares
 	Format data.Format   // file format; empty means CSV
 	CSV    readers.CSV   // CSV format options; SkipBad applies to every format
-	// Positive is the IDX label that means true; all other labels mean false. If it is 0, the
-	// labels for a boolean column must be 0 or 1.
+	// Positive is the label in an IDX file that is imported as true. All other labels are imported
+	// as false. If Positive is 0, a boolean column accepts only the labels 0 and 1.
 	Positive int
 	Size     int64                  // file size in bytes, for Progress; 0 if unknown
 	Progress func(done, size int64) // called periodically with the bytes read so far; may be nil

@@ -38,7 +38,7 @@ const (
 // per 65,536 records while they are being read. It is not safe for concurrent use.
 type Sorter struct {
 	dir string
-	// run is the number of records that are sorted and written to disk at a time. It is a multiple
+	// `run` is the number of records in each sorted batch that is written to disk. It is a multiple
 	// of pageRecords.
 	run    int
 	held   []Record // records not yet spilled to disk
@@ -62,7 +62,7 @@ func (s *Sorter) Close() {
 	*s = Sorter{dir: s.dir, run: s.run}
 }
 
-// Add adds a record. It must not be called while Each runs.
+// Add adds a record. It must not be called during [Sorter.Each].
 func (s *Sorter) Add(r Record) error {
 	if len(s.held) == s.run {
 		if err := s.spill(); err != nil {
@@ -124,8 +124,8 @@ func nonce(page int64) []byte {
 	return binary.LittleEndian.AppendUint64(make([]byte, 4, 12), uint64(page))
 }
 
-// Each calls do for every record in sorted order, and stops at the first error. The record is valid
-// only during the call. Each may be called more than once.
+// Each calls the given function for every record in sorted order, and stops at the first error. A
+// record is valid only during that call. A Sorter can be iterated more than once.
 func (s *Sorter) Each(do func(*Record) error) error {
 	m, err := s.merge()
 	for err == nil && len(m.runs) > 0 {
@@ -136,15 +136,16 @@ func (s *Sorter) Each(do func(*Record) error) error {
 	return err
 }
 
-// merging merges the sorted runs of records. Its runs field is a min-heap of the runs that still
-// have records, ordered by each run's next record.
+// merging is the state of a merge of sorted runs. The unfinished runs form a min-heap, ordered by
+// their next record.
 type merging struct {
 	*Sorter
 	runs []*run
 	page []byte
 }
 
-// run is the unread part of a sorted run.
+// run is a sorted sequence of records that is being merged. It tracks the records that have not
+// been read yet.
 type run struct {
 	records   []Record // unread records in memory
 	next, end int64    // range of unread pages on disk

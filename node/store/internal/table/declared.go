@@ -10,10 +10,9 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// declaredName is the name under which a table stores its Declared record. If a schema sets Grow,
-// imports extend it automatically, so it contains values that no user has reviewed. The Declared
-// record separately keeps the schemas that users have set explicitly. The record is kept if Grow is
-// turned off later.
+// declaredName is the name under which a table stores the schemas that users have set (see
+// [Declared]). They are stored separately because, with Schema.Grow, imports add unreviewed values
+// to the table's own schema. They are kept even if Schema.Grow is turned off later.
 
 const declaredName = "declared schema"
 
@@ -21,14 +20,15 @@ const declaredName = "declared schema"
 // ranges that imported rows added automatically.
 type Declared struct {
 	Schema *schemas.Schema `json:"schema"` // the union of all schemas that users have set
-	// Digests holds the digest of each schema that a user has set. Keys and text encoder digests
-	// are removed first, so that it can be compared with the digest of a job's schema.
+	// Digests holds the digest of each schema that a user has set. The digests ignore the schema's
+	// key settings and text encoder digests, so that they can be compared with the digest of a
+	// job's schema.
 	Digests []string `json:"digests"`
 }
 
 // Declared returns the record of the schemas that users have set on the table. It returns nil if
-// the table's schema has never set Grow, or if the record is damaged. In that case, setting a
-// schema starts a new record.
+// the record is damaged, or if Schema.Grow has never been enabled for the table. The next schema
+// that a user sets then starts a new record.
 func (t *Table) Declared() *Declared {
 	d := &Declared{}
 	if b, _ := t.Value(declaredName); json.Unmarshal(b, d) != nil || d.Schema == nil {
@@ -50,7 +50,7 @@ func jobDigest(schema *schemas.Schema) string {
 	return fmt.Sprintf("%x", WithoutDigests(schema).WithoutKeys().Digest())
 }
 
-// With returns a record that also includes schema. It does not modify d, which may be nil.
+// With returns d with the given schema added. It does not modify d, which may be nil.
 func (d *Declared) With(schema *schemas.Schema) *Declared {
 	digest := jobDigest(schema)
 	switch {
@@ -68,13 +68,12 @@ func (d *Declared) Equal(other *Declared) bool {
 	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
 }
 
-// Declares reports whether the node owner has effectively approved a job's schema. It is for tables
-// whose schema has been extended automatically by imported rows. The job's schema is approved in
-// two cases:
+// Declares reports whether the node owner has in effect approved a job's schema. This matters if
+// imports have extended the table's schema automatically. The job's schema is approved in either of
+// these cases:
 //
 //   - The node owner has set that same schema on the table.
-//   - The job's schema accepts every row that fits the schemas that the node owner has set, and
-//     needs no wider range of ids.
+//   - It accepts every row that the owner's schemas accept, and does not widen their ranges of ids.
 func (t *Table) Declares(job *schemas.Schema) bool {
 	own, d := t.Schema(), t.Declared()
 	switch {
@@ -87,11 +86,12 @@ func (t *Table) Declares(job *schemas.Schema) bool {
 	return own.Grow && schemas.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
 }
 
-// widensIDs reports whether a job's schema allows a wider range of numeric ids than the schema that
-// users have set on the table (the set argument). It considers only id columns that are required or
-// are the label, because rows with an id outside the range of such a column are skipped. A series
-// of jobs with different ranges could therefore reveal how many rows lie in each range that imports
-// have added.
+// widensIDs reports whether the job's schema allows a wider range of numeric ids than the schema
+// that users have set on the table (`set`).
+//
+// It checks only id columns that are required or are the label. A job skips a row if such an id is
+// out of range. By varying the range, a series of jobs could therefore learn how many rows have ids
+// in each part of it.
 func widensIDs(job, set *schemas.Schema) bool {
 	known := ColumnsByName(set)
 	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {
@@ -149,9 +149,9 @@ func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	return shared, nil
 }
 
-// WithoutDigests returns the schema in the form in which a table stores it, without the digests of
-// text encoder models. A table treats the encoder's name only as a hint. If a text column kept the
-// encoder's digest, the column would accept an embedding vector in place of the text.
+// WithoutDigests returns the schema without the digests of its text encoders. Tables store schemas
+// in this form, because a text column with a digest would accept an embedding vector in place of
+// the text. The encoder's name is kept, but only as a hint.
 func WithoutDigests(schema *schemas.Schema) *schemas.Schema {
 	if !engine.KeepsTexts(schema) {
 		return schema

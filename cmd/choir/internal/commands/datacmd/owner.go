@@ -25,9 +25,8 @@ type ownerFlags struct {
 // ownerQuery is a call to the node that finds or erases a customer's rows.
 type ownerQuery func(localnode.Eraser) (*store.Owned, error)
 
-// runOwnerQuery runs the given query on the node and returns the node's name and the result. With
-// -o json it also prints the result. The printed result includes the rows only if the values
-// argument is true.
+// runOwnerQuery runs the given query on the node, and returns the node's name and the result. With
+// -o json it also prints the result, which includes the rows only if `values` is true.
 func runOwnerQuery(
 	ctx context.Context, t *cli.Terminal, node localnode.Flag, out cli.OutputFlag, do ownerQuery,
 	erases, values bool,
@@ -59,8 +58,8 @@ func runOwnerQuery(
 }
 
 // printLimits prints which rows could not be searched for a customer's id, with a fix for each
-// cause. If the customer has a tombstone, printLimits also prints which rows can no longer be
-// imported. The shop argument is the value of --node.
+// cause. If the customer has a tombstone, it also prints which rows can no longer be imported.
+// `shop` is the value of --node.
 func printLimits(w io.Writer, o *store.Owned, shop string) {
 	for _, gap := range o.Gaps() {
 		fmt.Fprintf(w, "%s\n  fix: %s\n", gapText(gap, o), gapHint(gap, shop))
@@ -70,9 +69,9 @@ func printLimits(w io.Writer, o *store.Owned, shop string) {
 	}
 }
 
-// gapHint returns the suggested fix for a gap (a reason why some data could not be searched). If
-// the fix ends in a command, gapHint appends --node, because the command would otherwise act on the
-// first shop.
+// gapHint returns the suggested fix for a gap, which is a reason why some data could not be
+// searched. If the fix ends in a command, gapHint appends --node so that the command acts on the
+// given shop.
 func gapHint(gap, shop string) string {
 	fix := oversight.GapOf(gap).Fix
 	if shop != "" && (gap == audit.GapRows || gap == audit.GapDamage) {

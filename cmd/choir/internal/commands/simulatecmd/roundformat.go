@@ -56,8 +56,8 @@ func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
 // classifies reports whether the experiment's task has an accuracy metric. Per-round metrics are
 // shown only for such tasks.
 func (f roundFormatter) classifies() bool {
-	// Loading the rows to find the task is cheap, because the loader has already cached them for
-	// the run.
+	// The task follows from the schema, which is loaded with the rows. Loading is cheap here,
+	// because the loader has already cached the rows.
 	set, err := f.loader.LoadRows(f.experiment.Data, f.experiment.Seeds[0])
 	if err != nil || set.Schema == nil {
 		return true

@@ -107,9 +107,9 @@ func (c *sweepCommand) shard() (shardChoice, error) {
 	return schedulerShard(os.Getenv)
 }
 
-// printResult prints the sweep's metrics, followed by the runs that failed. The rejected argument
-// lists the runs that never started because their settings are invalid. Their errors were already
-// printed before the sweep started.
+// printResult prints the sweep's metrics, followed by the runs that failed. `rejected` lists the
+// runs that never started because their settings are invalid. The errors of those runs have already
+// been printed.
 func (c *sweepCommand) printResult(
 	t *cli.Terminal, r *sweep.Result, rejected, failed []failedCell,
 ) (err error) {

@@ -62,7 +62,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // fetchOverview returns the overview of the federation. If there is no leader, the overview covers
-// only the coordinators, and the confirmed result is false.
+// only the coordinators, and `confirmed` is false.
 func fetchOverview(
 	ctx context.Context, monitoring choirv1.MonitoringClient, operators choirv1.OperatorsClient,
 ) (o *choirv1.Overview, confirmed bool, err error) {
@@ -78,8 +78,8 @@ func fetchOverview(
 		if failed == nil && s.Unconfirmed != "" {
 			return overviewWithoutLeader(s), false, nil
 		}
-		// If the status request returned a confirmed status, a leader has just been elected, so
-		// request the overview again.
+		// If the status request succeeded, a leader has been elected in the meantime, so request
+		// the overview again.
 		if failed == nil {
 			o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
 		}

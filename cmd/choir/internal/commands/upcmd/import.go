@@ -238,8 +238,8 @@ func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) e
 	return d.saveImportState(s, now)
 }
 
-// editedKeyWarning returns the warning that a changed key in shops.yaml does not affect the rows
-// that are already stored.
+// editedKeyWarning returns a warning that a setting in shops.yaml has changed, but that the change
+// does not affect the rows already stored.
 func (d *deployment) editedKeyWarning(s *shop, key string) error {
 	err := fmt.Errorf("shop %s: the %q setting has changed in %s, but %s was not imported "+
 		"again, because that could undo later imports", s.Name, key, shopsfile.Name, s.File)
@@ -253,13 +253,13 @@ func (s nodeContents) hasLaterImport(digest string) bool {
 	return len(s.files) > 0 && s.files[len(s.files)-1] != digest
 }
 
-// fileDigest returns the digest of the data file that was last imported. Unlike the Rows field,
-// this digest does not depend on the filter that selects the shop's rows.
+// fileDigest returns the digest of the data file that was last imported. It covers the whole file,
+// whereas the digest in `Rows` also depends on the shop's row filter.
 func (had importState) fileDigest() string { return cmp.Or(had.File, had.Rows) }
 
-// optionsFor returns the options for reading the file with the given digest. The as_is option skips
-// data validation, but is meant for one specific file. optionsFor therefore clears it if it was
-// already used for a different version of the file.
+// optionsFor returns the options for reading the file with the given digest. It turns off `as_is`
+// if that option was already used for a different version of the file. The option skips data
+// validation, so it must apply to one version only.
 func (had importState) optionsFor(file string, read dialects.Options) dialects.Options {
 	read.AsIs = read.AsIs && (!had.Read.AsIs || file == had.fileDigest())
 	return read
