@@ -46,8 +46,8 @@ func (c nodesService) inlineModel(
 }
 
 // blobsToReach returns the blobs from which a node can build a task's model, and their total size
-// (0 if unknown). If possible, the blobs are deltas from a model that the node already has, and
-// base is that model's id. Otherwise the only blob is the whole model.
+// (0 if unknown). If possible, the blobs are differences from a model that the node already has,
+// whose id is returned as `base`. Otherwise the only blob is the whole model.
 func (c nodesService) blobsToReach(
 	s *state.State, t *choirv1.Task, held [][]byte,
 ) (base []byte, parts []state.Digest, size uint64) {

@@ -48,19 +48,19 @@ func (s *State) checkRecall(o *audit.Order) error {
 	}
 	err := s.Orders.CheckRecall(o, of, s.Restored.number())
 	earlier := s.Orders.Recalling(o.Model, o.Version, o.Blobs...)
-	// Before protocol version 4, a release could not be recalled twice. The state had no weight
-	// digests then, so an empty s.Weights selects that old rule.
+	// Before protocol version 4, recalling a release twice was an error, and that rule must still
+	// apply to such old states. They can be recognised by their empty s.Weights.
 	if err == nil && earlier != nil && len(s.Weights) == 0 {
 		return fmt.Errorf("the release was already recalled by order %d", earlier.Number)
 	}
 	return err
 }
 
-// recall carries out a recall order that was just recorded. oldest is the lowest protocol version
+// recall carries out a recall order that was just recorded. `oldest` is the lowest protocol version
 // among the nodes.
 func (t *transition) recall(o *audit.Order, oldest uint32) error {
-	// The variable first is the lowest version that this order recalls. Earlier releases cannot
-	// have been trained from the recalled model, so one of them can replace it.
+	// `first` is the lowest version that this order recalls. Earlier releases cannot have been
+	// trained from the recalled model, so one of them can replace it.
 	first := uint64(0)
 	for _, r := range t.Releases[o.Model] {
 		if r.Recalled == 0 && o.Recalls(r.Model, r.Version, r.Blobs()...) {
@@ -89,9 +89,9 @@ func (s *State) recalledBy(model string, version uint64) uint64 {
 // fallBack makes nodes switch away from a recalled model. It publishes an earlier model again as a
 // rollback, because nodes of every protocol version support rollbacks.
 //
-// Nodes with an older protocol version may be unable to read that model. fallBack then also
-// publishes a model that they can read. This extra release gets the lower version number, so newer
-// nodes skip it.
+// Nodes with an older protocol version may be unable to read that earlier model. For them, fallBack
+// first publishes an additional release that they can read. Newer nodes skip the additional
+// release, because it has a lower version number than the rollback.
 func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) error {
 	next, ok := t.Newest(o.Model)
 	moves := next.Recalled == o.Number || t.recalledBy(o.Model, next.Canary.After) == o.Number
@@ -115,26 +115,24 @@ func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) erro
 	return t.republish(next)
 }
 
-// replacement returns the newest release that can replace a recalled one. Its version must be lower
-// than the before argument, and it must not require a newer protocol version than the speaks
-// argument.
+// replacement returns the newest release that can replace a recalled one. It considers only
+// releases older than version `before` that nodes with protocol version `speaks` can use.
 func (t *transition) replacement(model string, before uint64, speaks uint32) (Release, bool) {
 	return t.newest(model, func(r Release) bool {
 		return r.Version < before && protocol.Of(r.Protocol) <= speaks && t.canRollBackTo(r)
 	})
 }
 
-// canRollBackTo reports whether a release can replace a recalled one. The release must not be
-// deleted, be a canary, or have the same weights as a recalled release. The officers' decisions
-// must also allow its distribution.
+// canRollBackTo reports whether release r can replace a recalled release. It cannot if r is
+// deleted, is a canary, or has the same weights as a recalled release. Nor can it if the privacy
+// officers' decisions forbid distributing r.
 func (t *transition) canRollBackTo(r Release) bool {
 	return !r.Deleted && !r.IsCanary() && t.recallOfCopy(r.Blobs()...) == nil &&
 		t.permitRelease(r) == nil
 }
 
-// strandsNodes reports whether a recall leaves nodes of the given protocol version (speaks) with
-// nothing to switch to. That is the case if the recalled release is the newest one that they can
-// use.
+// strandsNodes reports whether the recalled release is the newest one that nodes with protocol
+// version `speaks` can use. If so, those nodes have no newer release to switch to.
 func (s *State) strandsNodes(o *audit.Order, speaks uint32) bool {
 	last, _ := s.newest(o.Model, func(r Release) bool {
 		return protocol.Of(r.Protocol) <= speaks &&
@@ -194,8 +192,8 @@ func (t *transition) endRecalled(name string, o *audit.Order) error {
 // endIfRecalled ends a job if its current model has been recalled. This can happen long after the
 // recall, for example if training on the same data reproduces the same weights.
 //
-// It is called after a command about the job has been processed, with that command's error in the
-// refused argument. If that error is not nil, endIfRecalled just returns it.
+// It is called after a command has been applied to the job. `refused` is that command's error. If
+// it is not nil, endIfRecalled just returns it.
 func (t *transition) endIfRecalled(name string, refused error) error {
 	j := t.Jobs[name]
 	if refused != nil || j.Ended() || j.Wakes > 0 {
@@ -221,9 +219,9 @@ func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 	return nil
 }
 
-// Ends reports whether a coordinator must stop at this release when it searches backwards through a
-// model's releases for one to send to the node. The search stops at a recalled release that was
-// meant for the node. The node gets an earlier model only through an explicit rollback.
+// Ends reports whether the search for a release to send to a node must stop at r. Coordinators
+// search from the newest release to the oldest. They stop at a recalled release that was meant for
+// the node, because only an explicit rollback may give the node an earlier model.
 func (r Release) Ends(node string) bool {
 	return r.Recalled > 0 && r.Withheld() == "" && r.Gets(node)
 }

@@ -22,10 +22,11 @@ import (
 // Canary determines which nodes receive a release. The zero value means all nodes.
 type Canary struct {
 	Percent uint32 // percentage of the nodes that receive the release
-	// After is the version of the earlier release, which the nodes outside the canary keep serving.
+	// After is the version of the previous release. Nodes that do not receive the canary keep
+	// serving it.
 	After uint64
-	// Last is the cut-off for selecting nodes. A node receives the release if its hash from
-	// canaryTicket is at most Last.
+	// Last is the highest node hash that is selected for the canary. Nodes with a higher hash do
+	// not receive the release. See canaryTicket.
 	Last Digest
 }
 
@@ -52,9 +53,9 @@ func (r Release) Gets(node string) bool {
 // canaryTicket returns a pseudo-random hash for a node. The nodes with the lowest hashes receive a
 // canary.
 //
-// The hash depends on the last fully rolled-out version (after), not on the canary's own version.
-// Several canaries in a row therefore go to the same nodes, and cannot gradually spread to all
-// nodes.
+// `after` is the last version that was rolled out to all nodes. The hash depends on that version
+// and not on the canary's own. Consecutive canaries therefore go to the same nodes, and cannot
+// gradually spread to all nodes.
 func canaryTicket(model string, after uint64, node string) Digest {
 	var w canon.Writer
 	w.String("choir/canary/v1")
@@ -121,7 +122,7 @@ func (s *State) recentTrainers(job string) (names []string) {
 	return slices.Sorted(maps.Keys(of))
 }
 
-// newest returns the newest published release of a model that satisfies the predicate fits.
+// newest returns the newest published release of a model for which `fits` returns true.
 func (s *State) newest(model string, fits func(Release) bool) (Release, bool) {
 	for _, r := range slices.Backward(s.Releases[model]) {
 		if r.Withheld() == "" && fits(r) {
@@ -183,10 +184,9 @@ func (t *transition) whyNoRollback(old Release) string {
 	return ""
 }
 
-// mayBeSuperseded reports whether nodes may be serving a newer release than r that the coordinators
-// have lost. This is possible if r was made before the last restore from backup. Rolling back to r
-// is then useful even if r appears to be the newest release, because the rollback gets a higher
-// version than the lost release.
+// mayBeSuperseded reports whether r was made before the last restore from backup. The restore may
+// have lost a newer release that nodes still serve. A rollback to r is then useful even if r seems
+// to be the newest release, because the rollback gets a higher version than the lost one.
 func (s *State) mayBeSuperseded(r Release) bool {
 	return protocol.RestoredRollbacks.In(s.Speaks()) &&
 		r.Version <= audit.NumbersAfter(s.Restored.number())

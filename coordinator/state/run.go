@@ -38,13 +38,13 @@ const (
 	maxReasonBytes = 512  // in bytes
 )
 
-// RunsByPlan reports whether the leader may give each of a job's runs a plan, which selects for
-// example the rows to train on (see review.Plan). The job must be recurring and have a schema, and
+// RunsByPlan reports whether the leader may make a plan (review.Plan) for each of a job's runs. A
+// plan selects, for example, the rows to train on. The job must be recurring and have a schema, and
 // nodes must evaluate its models.
 //
 // Private jobs have no plans, because they run on a fixed schedule. Jobs that are evaluated on a
-// public validation set have none either. A plan may restrict the evaluation to the newest rows,
-// and only nodes can determine which rows those are.
+// public validation set have none either, because a plan may evaluate only the newest rows, which
+// only nodes can identify.
 func (s *State) RunsByPlan(j *Job) bool {
 	spec := j.MustSpec()
 	return protocol.RunPlans.In(s.Speaks()) && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
@@ -87,9 +87,11 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	return fmt.Errorf("plan a run of job %s: %w", j.Name, err)
 }
 
-// numberRun assigns round numbers to a new run, starting above all numbers that the job has used.
-// It sets spec.Rounds to the run's last training round. The result is the new value for Job.Began:
-// the number before the run's first training round, or 0 if the run has no plan.
+// numberRun assigns round numbers to a new run, above all numbers that the job has used. It sets
+// spec.Rounds to the run's last training round.
+//
+// It returns the run's first training round minus 1, or 0 if the run has no plan. This becomes the
+// new value of Job.Began.
 func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (began uint64) {
 	if p == (review.Plan{}) {
 		spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
@@ -98,16 +100,16 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	if last := j.Current(); last != nil {
 		began = last.Number
 		if last.Masks != nil && (last.Attempt <= j.Past || last.Masks.Skipped) {
-			// The federation was restored from a backup. Nodes may have unmasked later rounds that
-			// the backup does not contain, so skip far beyond their numbers.
+			// The federation was restored from a backup. Later rounds may have been unmasked and
+			// then lost in the restore. Skip far ahead, so that their round numbers are not reused.
 			began += uint64(j.Past)
 		}
 	}
 	if p.Anew || began == 0 {
 		began++
 	}
-	// Each run must have a different specification from the previous run. If Rounds would stay the
-	// same, skip one round number.
+	// Consecutive runs must have different job specifications. If spec.Rounds would keep its value,
+	// skip one round number so that it changes.
 	if began+spec.EveryRounds == spec.Rounds {
 		began++
 	}
@@ -140,8 +142,8 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 		return
 	}
 	j.Plan, j.Began, j.Forgiven = p, began, 0
-	// The run starts with an empty strategy state. Nodes discard their own part of that state when
-	// they see that Began has changed.
+	// Reset the strategy's state for the new run. Nodes reset their own part of that state when
+	// they see the new value of j.Began.
 	j.Strategy = Digest{}
 	record := &audit.RunPlanned{Job: j.Name, Began: began, Anew: p.Anew, Trial: p.Trial,
 		Train: audit.Window(p.Train), Judge: audit.Window(p.Judge), Margin: int64(p.Margin), Why: p.Why}
@@ -176,7 +178,8 @@ func (s *State) pretrained(spec *choirv1.JobSpec) bool {
 	return first.Start.GetVersion() >= r.Version || s.pretrained(first)
 }
 
-// resetModel discards a job's statistics and, unless keepsWeights is true, its model.
+// resetModel discards a job's statistics. It also discards the job's model, unless
+// State.keepsWeights returns true for the job.
 func (t *transition) resetModel(j *Job, spec *choirv1.JobSpec) {
 	var weights Digest
 	if t.keepsWeights(j, spec) {
@@ -196,7 +199,7 @@ func (j *Job) firstRound() uint64 {
 }
 
 // endRun makes a job idle after its model was evaluated, and records the result for planning later
-// runs. The why argument is the reason for not releasing the model, or nil if it was released.
+// runs. `why` is the reason that the model was not released, or nil if it was released.
 func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reasons.Reason) {
 	t.beginRest(j, spec, now, why)
 	if !t.RunsByPlan(j) {

@@ -25,8 +25,8 @@ const (
 )
 
 // isImported reports whether the settings describe a network that was imported from another
-// framework. Such a network reads raw inputs, or begins with a frozen scale layer that converts
-// fractions from 0 to 1 to pixel values.
+// framework. Such a network is recognised by one of two signs: it reads raw inputs, or its first
+// layer is a frozen scale layer. That layer converts inputs in [0, 1] to pixel values.
 func isImported(s *fedavg.Settings) bool {
 	layers := s.Architecture.Layers
 	return len(layers) > 0 && (s.Inputs == schemas.InputsRaw || isFrozenScale(layers[0]))

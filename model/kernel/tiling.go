@@ -11,8 +11,8 @@ func boolToInt(flag bool) int {
 }
 
 // tiledDots builds an implementation of AddDots from assembly kernels. It converts each input row
-// to float64 once, and pads it with zeros to whole SIMD vectors. Each call to the tile kernel then
-// computes rows × 4 dot products. If too few input rows remain for the last call, the last row is
+// to float64 once, and pads it with zeros to whole SIMD vectors. Each call of `tile` then computes
+// 4 × `rows` dot products. If too few input rows remain for the last call, the last row is
 // repeated.
 func tiledDots(
 	widen func([]float64, []int32), tile func(dst *[16]int64, a, b *[4]*float64, n int), rows int,
@@ -64,12 +64,15 @@ func strided(
 }
 
 // tile is an assembly kernel that computes a small rectangle (a tile) of the matrix product a·b.
-// The meaning of count depends on the kernel. If the tile's width is a whole number of SIMD
-// vectors, count is the number of adjacent tiles to compute. If the kernel masks its last vector,
-// it computes one tile, and count is the number of lanes to use in that vector.
+// The meaning of `count` depends on the kernel:
 //
-// The columns of matrix a are read in blocks of k columns each. jump is the distance from the end
-// of one block to the start of the next. Strides and jump are in bytes.
+//   - If the tile's width is a whole number of SIMD vectors, `count` is the number of adjacent
+//     tiles to compute.
+//   - If the tile ends in a partial vector, `count` is the number of lanes used in that vector.
+//     Only one tile is computed.
+//
+// Matrix a is read in blocks of k columns. `jump` is the gap between two blocks. The strides and
+// `jump` are in bytes.
 type tile func(dst *float32, dstStride int, a *float32, aRow, aCol int, b *float32, bStride int, k,
 	blocks, jump, count int, alpha float32, bias *float32, flags int)
 
@@ -100,18 +103,20 @@ func (p *product) flags() int {
 	return flags
 }
 
-// The matrix product kernels come in six widths. fullVectors gives the number of complete SIMD
-// vectors in each width. The kernels at indices 0 and 2 also compute one partial (masked) vector.
+// fullVectors gives the tile width of each of the six matrix product kernels, in complete SIMD
+// vectors. The kernels at indices 0 and 2 also compute one partial vector.
 var fullVectors = [6]int{0, 1, 1, 2, 4, 8}
 
-// masked reports whether the kernel with width index w ends in a partial SIMD vector, whose unused
-// lanes are masked.
+// masked reports whether the matrix product kernel at index w of fullVectors ends in a partial SIMD
+// vector. The unused lanes of that vector are masked.
 func masked(w int) bool { return w == 0 || w == 2 }
 
-// tiled computes the matrix product with the given assembly kernels. width is the number of floats
-// in a SIMD vector. Matrix b is read in place, without being copied. It is processed in pieces of
-// maxDepth rows and maxBlock/maxDepth columns. A piece stays in the L2 cache while all rows of
-// matrix a are multiplied by it. Each kernel call takes far less than 100 µs.
+// tiled computes the matrix product a·b with the given assembly kernels. `width` is the number of
+// floats in a SIMD vector.
+//
+// Matrix b is read in place, in pieces of maxDepth rows and maxBlock/maxDepth columns. Each piece
+// stays in the L2 cache while all rows of matrix a are multiplied by it. A kernel call takes far
+// less than 100 µs.
 func (p *product) tiled(tiles [][6]tile, width int) {
 	if p.k == 0 {
 		productGo(*p)
@@ -147,16 +152,16 @@ func (p *product) once(tiles [][6]tile, width int) {
 	}
 }
 
-// cut computes a large matrix product in parts that fit in the cache, by splitting the rows and
-// columns of p.b. If the columns of p.a are grouped into several blocks (see Strided), no block is
-// split between parts.
+// cut computes a large matrix product p.a × p.b in parts that fit in the cache. It splits p.b by
+// rows and by columns. If the columns of p.a are stored in several blocks (see Strided), each block
+// stays within one part.
 func (p *product) cut(tiles [][6]tile, width int) {
 	if p.k <= maxDepth && p.n <= maxBlock/maxDepth {
 		p.rows(tiles, width)
 		return
 	}
 	block, blocks := p.blocks()
-	unit := 1 // The number of rows of b in each part is a multiple of unit.
+	unit := 1 // Matrix b is split at multiples of this many rows.
 	if blocks > 1 {
 		unit = block
 	}
@@ -186,10 +191,9 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	}
 }
 
-// shallowDepth is the largest inner dimension k for which several groups of rows share one
-// selection of assembly kernels. Products with such a small k are quick, as in the gradient of a
-// small batch. Selecting the kernels again for each group of rows would take a tenth of the total
-// time.
+// shallowDepth is the largest inner dimension k at which a matrix product counts as shallow. The
+// gradient of a small batch is one example. A shallow product selects its assembly kernels once for
+// several groups of rows. Selecting them for every group would take a tenth of its running time.
 const shallowDepth = 64
 
 // rows splits the product's rows into as few stripes (groups of rows) as possible, with similar

@@ -9,7 +9,7 @@ import (
 	"choir.example/model"
 )
 
-// Asked is a sample of the input rows of a model's recent prediction requests.
+// Asked holds a sample of the input rows from a model's recent prediction requests.
 type Asked struct {
 	Requests int       // number of requests that the sample was drawn from
 	Rows     int       // total number of rows in those requests
@@ -20,10 +20,12 @@ type Asked struct {
 	Odd    map[string]float64 // fraction of unknown or out-of-range values, by column
 }
 
-// Asked returns an evenly spaced sample of input rows from today's cached predictions for a served
-// release. The places argument lists the positions within a row whose values are returned, and
-// limit is the maximum number of rows. If today's number of requests is below the given minimum,
-// yesterday's requests are included too. Days are in UTC.
+// Asked returns an evenly spaced sample of the input rows in today's cached predictions for a
+// served release. If there were fewer than `minimum` requests today, it includes yesterday's too.
+// Days are in UTC.
+//
+// The sample has at most `limit` rows. Each row contains only the values at the positions listed in
+// `places`.
 func (s *Server) Asked(m *model.Model, places []int, minimum, limit int) Asked {
 	r := s.models()[m.Name]
 	if r == nil || r.model != m {
@@ -54,9 +56,9 @@ func (s *Server) WasAsked(name string) bool {
 	return asked
 }
 
-// sample draws input rows from the cached predictions of the release r. It includes the predictions
-// of the model's other releases if they have the same schema. From a request with many rows it
-// takes only a few, because all of that request's rows may belong to one customer.
+// sample draws input rows from the cached predictions of release r, and of the model's other
+// releases with the same schema. It takes only a few rows from each request, because all rows of a
+// request may belong to one customer.
 func (m *recentPredictions) sample(
 	r *release, now, since time.Time, places []int, limit int,
 ) (a Asked) {

@@ -31,11 +31,11 @@ func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 // PrivateRows returns the rows that a differentially private job trains on, converted to the given
 // schema.
 //
-// Without a key column, rows are assigned to splits by the digest of their file, so adding one row
-// to the file could change the split of every other row. To be independent of that assignment, a
-// private job trains on both the training and the validation rows of any import that has training
-// rows. If such an import also has test rows, it must have been split by key. Otherwise PrivateRows
-// returns ErrUnstableSplit.
+// The result must not depend on an unstable split. Without a key column, rows are assigned to
+// splits by the digest of their file, so adding one row could move every other row to another
+// split. PrivateRows therefore returns both the training and the validation rows of each import
+// that has training rows. If such an import also has test rows and was not split by a key column,
+// it returns ErrUnstableSplit.
 func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.table.PrivateRows(schema)
 }
@@ -74,9 +74,9 @@ func (s *Store) DeclaredSchema() *schemas.Schema { return s.table.DeclaredSchema
 // added to it; see data.ToShare. It returns nil if the store has no schema.
 func (s *Store) SchemaToShare() (*schemas.Schema, error) { return s.table.SchemaToShare() }
 
-// HashedRows counts the rows that have only hashes of their text in a column that is now set to
-// keep the original text. These rows were stored before that setting was made. It also returns the
-// names of the affected columns. It skips damaged blocks.
+// HashedRows counts the rows whose original text is missing because only its hashes were stored. It
+// looks at the columns that have since been set to keep the original text, and returns the names of
+// the affected ones. It skips damaged blocks.
 func (s *Store) HashedRows() (n int, columns []string) { return s.importer.HashedRows() }
 
 // Encodings returns the text encodings for which the table caches vectors.
@@ -99,10 +99,12 @@ func (s *Store) ChangeEncodings(
 // row can affect the result, so the returned text reveals nothing derived from rows.
 func Misfit(own, job *schemas.Schema) string { return table.Misfit(own, job) }
 
-// SchemaDifference describes the first difference between a node's schema (own) and the required
-// schema (want). The who argument names what requires that schema: "job" or "store". Differences
-// caused by extending a schema are ignored. The text may reveal information about a single row,
-// because schemas are often drafted from rows.
+// SchemaDifference describes the first difference between a node's schema (`own`) and the required
+// schema (`want`). It ignores differences that come from extending a schema. `who` says what
+// requires the schema, and is "job" or "store".
+//
+// The description may reveal information about a single row, because schemas are often drafted from
+// rows.
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	return table.SchemaDifference(own, want, who)
 }

@@ -44,8 +44,8 @@ type Tables struct {
 
 	// policy holds the erasure and retention rules, which all tables share.
 	policy *table.Policy
-	// served returns the schemas of the releases that the node serves. It is nil until SetServed is
-	// called.
+	// `served` is a callback that returns the schemas of the releases that the node serves. It is
+	// nil until SetServed is called.
 	served func() []*schemas.Schema
 	// ledger is the privacy ledger to include in backups and restores. It is nil until SetLedger is
 	// called.
@@ -190,10 +190,11 @@ func (t *Tables) Main() *Store {
 	return t.first.Load()
 }
 
-// For returns the table that has the same name as the given schema. The error matches ErrNoTable
-// only if the table certainly does not exist. If the node's first table is too damaged to open, its
-// name is unknown and it may be the requested table. For then returns the error from opening that
-// table instead of ErrNoTable.
+// For returns the table that has the same name as the given schema. It returns ErrNoTable only if
+// that table certainly does not exist.
+//
+// If the node's first table is too damaged to open, its name is unknown, so it could be the
+// requested table. In that case, the error is the one from opening the damaged table.
 func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	if s := cmp.Or(t.named(schema.Name), t.nameless()); s != nil {
 		return s.open()
@@ -296,12 +297,12 @@ func (t *Tables) noteChange() {
 	}
 }
 
-// SetSchema sets the schema of the named table as Store.SetSchema does, creating the table if
-// necessary. The schema is renamed to name.
+// SetSchema is like Store.SetSchema for the table called `name`, and creates that table if
+// necessary. The schema takes the table's name.
 //
-// If name is empty, the schema's own name is used. In that case SetSchema returns ErrWhichTable
-// rather than create a table with the same columns as an existing table. This prevents accidental
-// duplicates, because schemas drafted from daily exports have a different name each day.
+// If `name` is empty, the schema's own name is used. If this would create a table with the same
+// columns as an existing one, SetSchema returns ErrWhichTable. This prevents accidental duplicates,
+// because schemas drafted from daily exports have a different name each day.
 func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -317,9 +318,8 @@ func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) 
 	return s, err
 }
 
-// target finds the table that SetSchema should change. It returns that table, or nil if the table
-// does not exist yet. It also returns a copy of the schema that has the table's name. The caller
-// must hold t.mu.
+// target returns the table that SetSchema should change, or nil if that table does not exist yet.
+// It also returns a copy of the schema, renamed to match the table. The caller must hold t.mu.
 func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Schema, error) {
 	renamed := *schema
 	renamed.Name = cmp.Or(name, schema.Name)
@@ -393,8 +393,7 @@ func (t *Tables) unused() *slot {
 	return nil
 }
 
-// twinsOf returns the tables whose imported files have the same columns as the files that the given
-// schema describes.
+// twinsOf returns the tables that have the same columns as the given schema; see SameColumns.
 func twinsOf(schema *schemas.Schema, all []*slot) (twins []*slot) {
 	for _, s := range all {
 		if s.store != nil && SameColumns(s.store.Schema(), schema) {
@@ -422,8 +421,8 @@ func fileColumns(schema *schemas.Schema) map[string]bool {
 	return names
 }
 
-// replace atomically updates the list of tables. It removes the tables in old and adds the tables
-// in fresh. The caller must hold t.mu.
+// replace atomically updates the list of tables: it removes those in `old` and adds those in
+// `fresh`. The caller must hold t.mu.
 func (t *Tables) replace(old []*slot, fresh ...*slot) {
 	next := slices.DeleteFunc(slices.Clone(*t.slots.Load()),
 		func(s *slot) bool { return slices.Contains(old, s) })

@@ -29,16 +29,17 @@ type Ledger struct {
 	// This is known as a privacy filter; see dp.Account.Affords.
 	Filter bool `json:",omitempty"`
 	// First maps each node to the first job in which it spent privacy budget. That job determines
-	// the Rényi order at which Cap is enforced for the node. A node is omitted if it had already
-	// spent budget in two or more jobs when the Filter field became true.
+	// the Rényi order at which the cap on epsilon is enforced for the node. The map omits nodes
+	// that had already spent budget in several jobs before Ledger.Filter was enabled.
 	First map[string]string `json:",omitempty"`
 	// Successions lists the nodes that took over another node's rows, in log order.
 	Successions []Succession `json:",omitempty"`
 
-	// The remaining fields are not stored. They are derived from the fields above and the log's
-	// dates.
-	// totals caches each node's spending over all jobs, keyed by node name. It is nil until it is
+	// `totals` caches each node's spending over all jobs, keyed by node name. It is nil until it is
 	// first needed.
+	//
+	// This field and those below are not stored. They are derived from the stored fields and from
+	// the dates in the audit log.
 	totals map[string]*total
 	day    dp.Day // the log's last date
 	// lost is the range of days whose records the latest restore may have lost. It runs from the
@@ -55,8 +56,8 @@ type total struct {
 	// unshared is true if Read created this total for a single node and may modify it in place. All
 	// other totals are immutable.
 	unshared bool
-	// days holds per-day counts that belong to this node alone and may be modified in place. It is
-	// used only if unshared is true.
+	// `days` points to the node's per-day spending if no other node shares that value, so that it
+	// may be modified in place. It is used only if `unshared` is true.
 	days *Days
 }
 
@@ -67,8 +68,8 @@ func (l Ledger) IsZero() bool {
 	return len(l.Accounts)+len(l.Cap)+len(l.Successions) == 0 && !l.Filter
 }
 
-// Open validates a ledger that was decoded from JSON. It returns the ledger with each node's total
-// spending recomputed, because the totals are not stored. The day argument is the log's last date.
+// Open validates a ledger that was decoded from JSON, and returns it with each node's total
+// spending recomputed. `day` is the last date in the audit log.
 func (l Ledger) Open(day dp.Day) (Ledger, error) {
 	if n := len(l.Cap); n != 0 && n != dp.Orders {
 		return l, fmt.Errorf("the ledger's cap has the wrong number of Rényi orders (%d)", n)
@@ -90,8 +91,9 @@ func (l Ledger) Open(day dp.Day) (Ledger, error) {
 	return l.On(day), nil
 }
 
-// isConsistent reports whether a decoded account is well formed. Window must be within its limits.
-// If the job has a window, Days must have the same keys as Paid. Otherwise Days must be empty.
+// isConsistent reports whether a decoded account is well formed. a.Window, the number of recent
+// days that the job reads, must be within its limits. If it is positive, the maps a.Days and a.Paid
+// must list the same nodes. If it is 0, a.Days must be empty.
 func (a *Account) isConsistent() bool {
 	if a.Window < 0 || a.Window > mechanism.MaxWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
 		return false
@@ -232,8 +234,8 @@ func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filte
 		return ""
 	}
 	price, paid := &a.Round, &p.total.Account
-	// The attempt also incurs the cost of the statistics round. Without that cost, the price is
-	// that of one training round.
+	// Normally an attempt costs one training round. This attempt must also pay for the job's
+	// statistics round.
 	if b.entry {
 		cost := a.Cost(b.rounds)
 		price = &cost
@@ -342,9 +344,9 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	})
 }
 
-// edit calls the change function to update the privacy budget that the given nodes have spent in a
-// job. For nodes that share the same spending so far, it calls the function once and reuses the
-// result.
+// edit updates the privacy budget that the given nodes have spent in a job. The function `change`
+// computes the new spending. Nodes whose spending has been identical so far share the result of a
+// single call.
 func (l *Ledger) edit(
 	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount,
 		*dp.Account) nodeAccount,
@@ -389,8 +391,8 @@ func (l *Ledger) edit(
 	}
 }
 
-// writable returns a version of p whose spending can safely be modified. It copies the node's total
-// and its per-day counts if another node may share them, or if inPlace is false.
+// writable returns a version of p that is safe to modify. It copies the node's total and per-day
+// spending, unless inPlace is true and no other node shares them.
 func (p payer) writable(a *Account, inPlace bool) payer {
 	if !inPlace || !p.total.unshared {
 		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, unshared: inPlace}

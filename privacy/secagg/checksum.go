@@ -5,18 +5,18 @@ import (
 	"math/bits"
 )
 
-// Each masked input carries a linear checksum, called the check word. For a vector x, it is the sum
-// of r[i]·x[i] modulo this prime. The coefficients r are public, and are derived from the group's
-// View. The checksums of the inputs therefore add up to the checksum of their exact integer sum. A
-// sum that overflowed, or that still contains part of a mask, has a different checksum.
+// Each masked input carries a linear checksum, called the check word. The checksum of a vector x is
+// the sum of r[i]·x[i] modulo this prime. The coefficients r are public, and are derived from the
+// group's agreed parameters (View). Because the checksum is linear, the inputs' checksums add up to
+// the checksum of their exact sum. A sum that overflowed, or that still contains part of a mask,
+// has a different checksum.
 //
-// The modulus is prime because, modulo 2^64, an overflow of 64 bits would go unnoticed and two
-// flipped top bits would cancel. No coefficient is zero, so a single overflow or flipped bit is
-// always detected.
+// A modulus of 2^64 would miss a 64-bit overflow, and would let two flipped top bits cancel. With a
+// prime modulus and non-zero coefficients, a single overflow or flipped bit is always detected.
 //
-// Each node's checksum has its own masks, which are uniform modulo the prime, so the coordinator
-// learns only the checksum of the sum. The checksum does not protect against a Byzantine node that
-// submits a false input.
+// Each node also masks its checksum, with masks that are uniform modulo the prime. The coordinator
+// therefore learns only the checksum of the sum. The checksum does not protect against a Byzantine
+// node that submits a false input.
 const prime = 1<<61 - 1
 
 // reduce returns hi·2^64 + lo modulo the prime, using 2^61 ≡ 1.

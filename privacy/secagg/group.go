@@ -16,8 +16,9 @@ type Group struct {
 	// setup identifies this key exchange. It is a digest of the task and of the fields above,
 	// except the members' names.
 	setup [32]byte
-	// work is the digest of the task. If the keys were exchanged in advance, Adopt replaces it with
-	// the actual task's digest, and leaves the setup field unchanged.
+	// `work` is the digest of the task. If the nodes exchanged their encryption keys before the
+	// task was known, Adopt later sets it to the actual task's digest. Adopt does not change the
+	// `setup` field.
 	work [32]byte
 }
 
@@ -34,9 +35,9 @@ func (g *Group) Weights(sharers Set) []uint64 {
 }
 
 // Evaluates reports whether the members' evaluation metrics can be summed without exposing an
-// individual node. At least HideAmong + Colluders of the survivors must have validation rows,
-// whichever members drop out. If Evaluates returns false, every node must send zeros instead of its
-// metrics.
+// individual node. This requires enough survivors with validation rows, no matter which members
+// drop out. The minimum number is g.HideAmong + g.Colluders. If Evaluates returns false, every node
+// must send zeros instead of its metrics.
 func (g *Group) Evaluates(sharers Set) bool {
 	sure := g.Threshold()
 	for i := range (sharers & g.all()).All() {
@@ -101,8 +102,8 @@ func (g *Group) check() error {
 	return nil
 }
 
-// checkQuorum returns an error if the set s has fewer members than the threshold, or contains a
-// member that is not in the allowed set. The what argument names the set in the error message.
+// checkQuorum returns an error if the set s has fewer members than the threshold, or is not a
+// subset of `allowed`. `what` is the name of s in the error message.
 func (g *Group) checkQuorum(what string, s, allowed Set) error {
 	if !s.within(allowed) {
 		return fmt.Errorf("the %s include nodes that missed an earlier step", what)

@@ -81,8 +81,8 @@ type rowReader struct {
 	how    readers.CSV
 }
 
-// withFile opens the file or image directory at path and passes it to the read callback. Errors
-// name the setting given by the key argument.
+// withFile opens the file or image directory at path and calls `read` with it. `key` is the name of
+// the setting that error messages refer to.
 func (o *rowReader) withFile(key, path string, read func(io.Reader, readers.CSV) error) error {
 	how := o.how
 	f, err := how.Open(path, o.schema)
@@ -113,10 +113,11 @@ func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines 
 	return all, lines, err
 }
 
-// owners reads the column that identifies each row's owner from the file at path; by is the
-// column's name. It returns an owner number for each of the given lines, and the names of all
-// owners, indexed by number. The owners listed in earlier keep their numbers. New owners are
-// numbered in order of first appearance.
+// owners reads each row's owner from the column named `by` in the file at path. It returns an owner
+// number for each of the given lines, and the owners' names indexed by number.
+//
+// `earlier` lists owners that already have numbers, which they keep. New owners are numbered in
+// order of first appearance.
 func (o *rowReader) owners(
 	path, by string, lines []int, earlier []string,
 ) (owners []int32, names []string, err error) {

@@ -20,9 +20,9 @@ import (
 // maxBufferedBytes is the size up to which a blobWriter buffers a blob in memory.
 const maxBufferedBytes = 8 << 20
 
-// PutQuorumFrom is like PutQuorum, but the write callback produces the blob's content. The about
-// argument is the estimated size in bytes, or 0 if unknown. A large blob is never held in memory.
-// The callback may ignore errors from its io.Writer, because PutQuorumFrom returns them.
+// PutQuorumFrom is like PutQuorum, but calls `write` to produce the blob's content, so that a large
+// blob is never held in memory. `about` is the estimated size in bytes, or 0 if unknown. `write`
+// may ignore errors from its io.Writer, because PutQuorumFrom returns them.
 func (s *Store) PutQuorumFrom(
 	ctx context.Context, about int, write func(io.Writer) error,
 ) (id [32]byte, holders []string, err error) {
@@ -143,9 +143,9 @@ func tooLargeError(bytes int) error {
 	return fmt.Errorf("cannot store a blob of %d bytes; the maximum is %d", bytes, MaxBytes)
 }
 
-// sealedFile is the encrypted temporary file of a blob that is being written. It takes the store's
-// disk.Gate lock separately for each write. The caller can therefore wait for the network between
-// writes without blocking Gate.Kill.
+// sealedFile is the encrypted temporary file of a blob that is being written. It holds the store's
+// lock (disk.Gate) only during each write. A caller that waits for the network between writes
+// therefore does not block Gate.Kill, which stops all writing.
 type sealedFile struct {
 	store *Store
 	// id is the blob id that is used as associated data when the file's blocks are encrypted.
@@ -158,8 +158,8 @@ type sealedFile struct {
 	provisional bool
 }
 
-// syncLeaves sets how often a large blob is flushed while it is written. An asynchronous flush to
-// disk starts after every syncLeaves leaves (blocks).
+// syncLeaves is the number of leaves (fixed-size blocks) of a large blob that are written between
+// two background flushes to disk.
 const syncLeaves = 4
 
 // write creates the temporary file if necessary and then calls f.
@@ -221,8 +221,8 @@ func (w *sealedFile) reseal(id [32]byte) error {
 	return nil
 }
 
-// commit stores the blob atomically, even if the power fails. It syncs and renames the file, and
-// then syncs the directory.
+// commit stores the blob. The change is atomic, even across a power failure: commit syncs the file,
+// renames it, and then syncs the directory.
 func (w *sealedFile) commit() error {
 	path := w.store.Path(w.id)
 	err := w.write(func() error {

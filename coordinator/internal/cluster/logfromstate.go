@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// CreateLogFromState creates a Raft log that starts with a snapshot of s and has self as its only
-// voter.
+// CreateLogFromState creates a Raft log that starts with a snapshot of the state s. The coordinator
+// given by `self` is the only voter.
 func CreateLogFromState(
 	path string, self Voter, term uint64, log *slog.Logger, box *seal.Box, s *state.State,
 ) (err error) {

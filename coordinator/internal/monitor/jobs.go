@@ -95,14 +95,14 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 }
 
-// An alert is raised if too many values of a column are not covered by the job's schema, for
-// example because they are new categories. The values must occur in at least minUncoveredRows rows,
-// and in at least 1 in uncoveredOneIn of all rows. A person must then add the new categories to the
-// schema, because nodes never send category names.
+// These are the thresholds for the alert about column values that a job's schema does not cover,
+// such as new categories. The alert is raised if at least 30 rows, and at least 1 row in 100, have
+// such values. Nodes never send category names, so a person must add the new categories to the
+// schema.
 const minUncoveredRows, uncoveredOneIn = 30, 100
 
-// describeUncovered describes the rows and values that a job's schema does not cover, for the
-// columns that exceed the alert thresholds. r may be nil.
+// describeUncovered describes the data that a job's schema does not cover, such as new categories.
+// It lists only the columns in which enough rows are affected to raise an alert. r may be nil.
 func describeUncovered(r *review.Review) string {
 	if r == nil {
 		return ""
@@ -129,11 +129,12 @@ func (a *assessor) reasonSuffix(j *state.Job) string {
 	return ""
 }
 
-// dueSince returns the time from which a job's delay is measured for the "overdue" alert, in Unix
-// milliseconds. Normally this is when the job's oldest uncompleted run was due. The first run has
-// no due time, so the time of its latest round is used instead. If a person has resumed or
-// continued the job more recently, dueSince returns the time of that action. It returns 0 if the
-// time is unknown.
+// dueSince returns the time since which a job has been overdue, in Unix milliseconds, or 0 if that
+// is unknown. It is the later of two times:
+//
+//   - When the job's oldest unfinished run was due. The first run has no due time, so it uses the
+//     time of its latest round.
+//   - When a person last started or resumed the job.
 func (a *assessor) dueSince(j *state.Job) int64 {
 	moved := a.Dates.progressed[j.Name]
 	// The audit log records only the day of the latest round, so assume that the round closed at

@@ -16,7 +16,7 @@ type Dates struct {
 	// progressed holds the time of each job's latest closed round, keyed by job name. It is used
 	// only during a job's first run.
 	progressed map[string]int64
-	// resumed holds the time when a person last started or resumed each job, keyed by job name.
+	// `resumed` maps each job's name to the time when a person last started or resumed the job.
 	resumed map[string]int64
 	ended   map[string]int64 // ended holds the time when each job ended, keyed by job name.
 }

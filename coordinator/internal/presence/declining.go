@@ -12,12 +12,11 @@ import (
 // considered not to participate in a job. Declining fewer tasks is common in normal operation.
 const minConsecutiveDeclines = 3
 
-// Declining counts the nodes that are connected to this coordinator but participate in none of the
-// running jobs for which they are eligible. A node does not participate in a job if it reports that
-// it cannot, or if it has declined the job's last three tasks. Declining does not contact other
-// coordinators.
+// Declining counts the connected nodes that refuse every running job for which they are eligible. A
+// node refuses a job if it reports that it cannot run the job, or has declined the job's last three
+// tasks. Only nodes that are connected to this coordinator are counted.
 func (p *Tracker) Declining(s *state.State) int {
-	// refused maps each node to the names of the jobs in which it does not participate.
+	// `refused` maps each node to the names of the jobs that it refuses to run.
 	refused := p.Declines.persistent(s)
 	p.mu.Lock()
 	for node, r := range p.nodes {
@@ -73,8 +72,8 @@ func (d *Declines) persistent(s *state.State) map[string][]string {
 	return out
 }
 
-// countWith returns the number of consecutive tasks that a node has declined, including the task of
-// the given attempt. The receiver d is the node's previous decline, or the zero value.
+// countWith returns how many tasks in a row a node has declined, now that it has also declined
+// attempt `id`. d is the node's previous decline, or the zero value if there is none.
 func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	switch {
 	case d.id == id:
@@ -85,8 +84,8 @@ func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	return 1
 }
 
-// isLatest reports whether the node has received no invitation to job j since it declined the task
-// d. An invitation to the attempt given as the last argument is ignored.
+// isLatest reports whether the declined task d is the node's most recent invitation to job j. It
+// ignores any invitation to the attempt `but`.
 func (d decline) isLatest(j *state.Job, node string, but attempt.ID) bool {
 	for _, r := range slices.Backward(j.Rounds) {
 		if id := idOf(j, r); id == d.id {

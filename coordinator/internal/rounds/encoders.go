@@ -75,7 +75,7 @@ func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, er
 	return dim, rs.blobs.Replicate(ctx, id)
 }
 
-// withEncoder loads an encoder into memory, passes it to the use callback, and then frees it.
+// withEncoder loads a text encoder into memory, calls `use` with it, and then frees it.
 func (rs *Rounds) withEncoder(
 	ctx context.Context, id state.Digest, use func(*textencoder.Encoder) error,
 ) error {
@@ -195,8 +195,8 @@ func (rs *Rounds) putColumn(
 	return err
 }
 
-// encode loads the encoder and calls the callback for each of the rows. The calls run in parallel
-// on half of the processors.
+// encode loads the text encoder e and calls the function `one` for each of the given rows. The
+// calls run in parallel on half of the processors.
 func (rs *Rounds) encode(
 	ctx context.Context, e jobspec.Encoder, rows []int, one func(with *textencoder.Encoder, row int),
 ) error {

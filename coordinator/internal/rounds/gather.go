@@ -31,8 +31,8 @@ type stepRequest struct {
 	adopted  bool
 	answered func(r *state.Round, node string) bool
 	// evaluate returns the nodes that the step still waits for, and reports whether the round could
-	// continue without them. The silent argument lists the nodes that have not responded, and the
-	// pending argument lists those among them that may still respond.
+	// continue without them. `silent` lists all nodes that have not responded yet. `pending` lists
+	// the silent nodes that may still respond.
 	evaluate func(r *state.Round, silent, pending []string) (awaited []string, enough bool)
 	// timeout is the time limit for this step. 0 means that the job's time limit applies.
 	timeout time.Duration
@@ -40,14 +40,15 @@ type stepRequest struct {
 
 // gatherResult describes how the wait for a step's responses ended.
 type gatherResult struct {
-	// within is a message suffix such as " in 30s" if the wait timed out, and empty otherwise.
+	// `within` is the time limit that expired, formatted for the end of a message, such as " in
+	// 30s". It is empty if the wait did not time out.
 	within string
 	lost   func(node string) bool // reports whether a node has declined or left
 }
 
-// gather waits for the nodes' responses to one step of a round. It first waits for a period that is
-// based on their previous response times. After that, it waits only while they make progress, up to
-// the job's time limit. If the leader changes, the new leader starts these timers from zero.
+// gather waits for the nodes' responses to one step of a round. The initial wait is based on how
+// fast the nodes responded before. It is extended while the nodes make progress, up to the job's
+// time limit. A newly elected leader restarts these timers.
 func (rs *Rounds) gather(
 	ctx context.Context, job string, r *state.Round, q stepRequest,
 ) (gatherResult, error) {
@@ -119,7 +120,7 @@ func partition(all []string, matches func(string) bool) (others, matching []stri
 	return others, matching
 }
 
-// openFor returns how long this leader has been waiting in an attempt. The began argument is the
+// openFor returns how long this leader has been waiting for nodes in an attempt. `began` is the
 // start time of the attempt's current step.
 func (rs *Rounds) openFor(key *choirv1.RoundKey, began time.Time) time.Duration {
 	open := time.Since(began)

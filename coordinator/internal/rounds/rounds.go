@@ -102,14 +102,14 @@ type Rounds struct {
 	waits        waitTimes
 	diskFailed   func(error) // logs a failure to write a blob, rate-limited
 
-	// The lastStored field caches the digest of the weights in the most recently stored model, so
-	// that the file need not be read again to compute it.
+	// lastStored caches the digest of the most recently stored model's weights, which avoids
+	// reading the model file again.
 	lastStored atomic.Pointer[knownWeights]
 
 	mu         sync.Mutex // guards the fields below
 	collectors map[attempt.ID]*Collector
-	// The leftOut map holds, for each job, the text that was last logged about the nodes that the
-	// job excludes.
+	// `leftOut` maps each job to the last log message about the nodes that are excluded from that
+	// job.
 	leftOut map[string]string
 }
 
@@ -141,7 +141,7 @@ func (rs *Rounds) SetMemory(bytes int) {
 	rs.PartialSums.limit = bytes
 }
 
-// Forget releases everything that this coordinator holds in memory for an attempt that is over.
+// Forget frees all memory that this coordinator holds for a finished attempt.
 func (rs *Rounds) Forget(job string, r *state.Round) {
 	rs.PartialSums.Take(attempt.Of(r.Key(job)))
 	rs.mailbox.drop(job, r)

@@ -14,12 +14,12 @@ import (
 )
 
 // storeShadow updates the shadow model after a training round. The shadow model is an approximation
-// of the global model. Nodes train from it, because they can keep it up to date by downloading
+// of the federated model. Nodes train from it, because they can keep it up to date by downloading
 // small differences instead of whole models.
 //
-// storeShadow moves the round's starting model towards the new global model, whose digest is made.
-// It stores both the result and the difference. It returns nil if the next round trains from the
-// exact model instead.
+// `made` is the digest of the new federated model. storeShadow moves the round's starting model
+// towards that model, and stores both the result and the difference. It returns nil if the next
+// round trains from the exact model instead.
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
@@ -31,8 +31,9 @@ func (rs *Rounds) storeShadow(
 	}
 	defer memory.Release(4 * p.Network.Size())
 	file, err := rs.mutableBlob(ctx, r.Start())
-	// Without the previous shadow model, no difference can be computed. The round still succeeds:
-	// nodes download the exact model, and later differences are relative to that model.
+	// The previous approximate (shadow) model could not be loaded, so no difference can be
+	// computed. The round still succeeds. Nodes download the exact model, and later differences are
+	// relative to it.
 	if err != nil {
 		rs.Config.Log.Warn("cannot load the shadow model; nodes will download the full model",
 			"job", p.spec.Name, "error", err)
@@ -57,9 +58,9 @@ func (rs *Rounds) storeShadow(
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
 }
 
-// storeEdits stores the exact difference between a round's starting model and its new model, whose
-// digest is made. It is used for tree models. Nodes apply the difference instead of downloading the
-// whole model. Unlike storeShadow, it needs no separate approximation of the model.
+// storeEdits stores the exact difference between a round's starting model and its new model. `made`
+// is the new model's digest. Nodes download this difference instead of the whole model. storeEdits
+// is used only for tree models; storeShadow handles other models with an approximation.
 func (rs *Rounds) storeEdits(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {

@@ -45,9 +45,9 @@ func (s *sharedColumn) isDisjoint(other *sharedColumn) bool {
 	return true
 }
 
-// vocabularyWarnings warns if a file's values in a category column occur in no other file. Two
-// cases are normal and cause no warning: codes such as postcodes, and three or more files that each
-// have their own values.
+// vocabularyWarnings warns if a file shares no value of a category column with any other file. It
+// does not warn about mostly numeric values, such as postcodes. Nor does it warn if there are three
+// or more files and each has its own values.
 func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 	files, compared := map[string]int{}, 0
 	words := func(p *profile) (all []string) {

@@ -59,9 +59,9 @@ func (c *Catalogue) id(name string) (id float64, known bool) {
 	return id, known
 }
 
-// namesIn returns the item names in v, which is a list, a string or a single number. A string with
-// spaces may hold names of several words. To split such a string, namesIn calls phrasesIn for an
-// index of those names.
+// namesIn returns the item names in v, which is a list, a string or a single number. In a string,
+// spaces separate the names, but a name may also contain spaces. `phrasesIn` supplies the known
+// multi-word names, so that they are not split.
 func namesIn(v any, phrasesIn func(text string) phrases) (names []string, err error) {
 	if text, ok := v.(string); ok {
 		text = Composed(strings.TrimSpace(text))

@@ -111,9 +111,9 @@ func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	return nil
 }
 
-// check validates one model's results, which may cover at most the given number of rows.
-// Model.Nodes, the number of nodes that compared this model with the served one, must be 0 or
-// between minNodes and maxNodes.
+// check validates one model's results. They must not cover more than `rows` rows. m.Nodes counts
+// the nodes that compared this model with the served one. It must be 0, or between minNodes and
+// maxNodes.
 func (m Model) check(rows, minNodes, maxNodes int64) error {
 	if len(m.Ages) != Bands {
 		return fmt.Errorf("got %d bands; expected %d", len(m.Ages), Bands)

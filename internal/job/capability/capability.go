@@ -107,12 +107,13 @@ type Part struct {
 	Protocol uint32 // oldest protocol version that supports the part; 0 means all versions
 	Rounds   uint64 // maximum number of useful training rounds; 0 means no limit
 	// UsualRounds is a model family's default limit on the number of rounds, if it has one. It
-	// applies to jobs that do not set rounds. Such a job stops early after Patience rounds without
-	// improvement.
+	// applies to jobs without a `rounds` setting. Such a job stops early if it does not improve for
+	// the number of rounds given by the Patience field.
 	UsualRounds uint64
 	Patience    uint32
-	// Inputs is set if a model family supports only one way of encoding columns as model inputs. It
-	// names that encoding, which becomes the default for the job's inputs key.
+	// Inputs names the only way of encoding columns as model inputs that a model family supports.
+	// It becomes the default for the job's `inputs` setting. It is empty if the family has no such
+	// restriction.
 	Inputs string
 	// Sparse is true if a model family's updates are mostly zeros. They are then sent in a sparse
 	// format, unless the job uses secure aggregation.
@@ -121,16 +122,16 @@ type Part struct {
 	// in every round. This is needed if a node's update barely changes between rounds. If such a
 	// node missed a round, the difference between two sums of its group would reveal its update.
 	FixedGroups bool
-	// Recounts is true for a model family that mostly trains by gradient descent, but also has
-	// rounds in which nodes send counts. The function family.Recounts identifies those rounds.
+	// Recounts is true for a model family whose nodes send counts instead of gradients in some
+	// rounds. The function family.Recounts identifies those rounds.
 	Recounts bool
 }
 
 // Has reports whether the part offers all the traits in t.
 func (p Part) Has(t Traits) bool { return p.Offers&t == t }
 
-// Setting returns a Part that describes one key of a job file and the capabilities that the key
-// needs. Pass false for set if the job does not use the key. The Part then needs nothing.
+// Setting returns a Part for one setting of a job file, with the capabilities that the setting
+// needs. `set` says whether the job uses the setting. If it is false, the Part needs nothing.
 func Setting(key string, set bool, needs Traits) Part {
 	if !set {
 		needs = 0
@@ -138,7 +139,7 @@ func Setting(key string, set bool, needs Traits) Part {
 	return Part{Key: key, Needs: needs}
 }
 
-// Or returns a copy of p with its Instead field set. Error messages suggest that text as a fix if p
+// Or returns a copy of p that suggests a fix, `instead`. The fix appears in the error message if p
 // conflicts with another part of the job.
 func (p Part) Or(instead string) Part {
 	p.Instead = instead
@@ -157,12 +158,12 @@ func (r *ConflictError) Error() string {
 		cmp.Or(r.Part.Name, r.Part.Key), r.Missing, r.Other.Name, r.Part.alternative(), r.Other.alternative())
 }
 
-// Check returns an error if the given parts of a job are incompatible. Each capability must be
-// offered by the part with one particular role, such as the model family. If that part is not among
-// the arguments, the capability is not checked.
+// Check returns an error if one part of a job needs a capability that another part does not offer.
+// Each capability is provided by one kind of part (Role), such as the model family. If no part of
+// that kind is passed, the capability is not checked.
 //
-// Check reports only the first conflict. The error is a ConflictError, wrapped in a setting.Error
-// that names the job file key which needs the capability.
+// Check reports only the first conflict, as a ConflictError. It is wrapped in a setting.Error that
+// names the setting which needs the capability.
 func Check(all ...Part) error {
 	for _, p := range all {
 		for _, t := range traits {

@@ -18,7 +18,7 @@ type stream struct {
 	seed uint64
 
 	source model.Source // if not nil, supplies the rows, and x and y are ignored
-	width  int          // number of values in each example of source
+	width  int          // number of values per example in the `source` field
 	next   int          // index of the next row to read from source; 0 before the first read
 	labels []float32
 

@@ -56,10 +56,11 @@ func Verify(folder string) error {
 	return err
 }
 
-// blobOf returns the path of the file in the cache's blobs directory to which the given symbolic
-// link points, or "" if there is none. That file is named after its hash. It may itself be a link
-// into a store shared between models, but blobOf does not follow it, because names in that store
-// use a different kind of hash.
+// blobOf follows a symbolic link into the cache's blobs directory, where each file is named after
+// its hash. It returns the target's path, or "" if path is not such a link.
+//
+// The target may itself be a link, into a store that several models share. blobOf does not follow
+// that second link, because the shared store names its files with a different kind of hash.
 func blobOf(path string) string {
 	blob := linkTarget(path)
 	dir, hash := filepath.Split(blob)
@@ -84,9 +85,9 @@ func linkTarget(link string) string {
 	return filepath.Join(dir, target)
 }
 
-// hashOf returns a file's hash in hexadecimal. If the digits argument is 40, the hash is the git
-// blob id, which the hub uses for small files. Otherwise it is SHA-256, which the hub uses for
-// large files.
+// hashOf returns a file's hash in hexadecimal. The expected length of the hash (digits) selects the
+// algorithm. A length of 40 selects the git blob id, which the hub uses for small files. Any other
+// length selects SHA-256, which the hub uses for large files.
 func hashOf(path string, digits int) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

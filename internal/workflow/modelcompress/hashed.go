@@ -24,8 +24,8 @@ func (b planner) withEncoders(
 		return nil, err
 	}
 	encoded := all[:len(public)]
-	// Plan the int8 and pruned variants here. The student variants read hashed n-grams instead of
-	// embeddings, so they get a separate plan below.
+	// Plan only the int8 and pruned variants here. The students are planned separately below,
+	// because they read hashed n-grams instead of embeddings.
 	p, err := releasePlan(m, b.Prune, Student{}, encoded)
 	if err != nil {
 		return nil, err
@@ -67,8 +67,9 @@ func predictOutputs(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 
 // hashedStudent plans a student that reads hashed n-grams instead of text embeddings. The student
 // is trained on the teacher's outputs for the public rows, and evaluated on the validation rows.
-// Both sets of rows contain raw text. The teacher needs embeddings, so "encoded" must hold the
-// public rows with embeddings in place of their texts.
+//
+// The rows in `public` and `validation` contain raw text. `encoded` holds the public rows with
+// embeddings in place of the text, for the teacher to read.
 func (b planner) hashedStudent(
 	teacher *model.Model, public, encoded, validation []schemas.Row,
 ) (*Plan, error) {

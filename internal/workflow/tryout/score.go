@@ -13,8 +13,8 @@ import (
 // is the index of the batch's first row among all rows being predicted.
 type rowPredictor func(at int, rows []schemas.Row, x, outputs []float32)
 
-// modelPredictor returns a rowPredictor for p. The optional adjust callback applies a personal
-// model to the outputs.
+// modelPredictor returns a rowPredictor for p. If `adjust` is not nil, it is called to apply a
+// personal model to the outputs.
 func modelPredictor(p task.Predictor, adjust func([]schemas.Row, []float32)) rowPredictor {
 	return func(_ int, rows []schemas.Row, x, outputs []float32) {
 		p.Predict(x, outputs)
@@ -30,7 +30,8 @@ type scores struct {
 	rows []eval.RowScore
 }
 
-// scorer scores predictions for the rows of a data set. The data set must have statistics.
+// scorer scores predictions for the rows of a data set. The data set's column statistics must
+// already have been computed.
 type scorer struct {
 	task    task.Task
 	data    *dataset.Dataset

@@ -85,10 +85,11 @@ func (b *builder) concat(name string, layers []string) []string {
 	return []string{name}
 }
 
-// embedColumns adds the layers that read the network's input. columns[i] is the column that input
-// position i belongs to. The first result lists the names of the embedding layers. The second holds
-// the name of the layer that selects the inputs that are not ids, and is empty if there are no such
-// inputs.
+// embedColumns adds the layers that read the network's input. columns[i] is the column at input
+// position i.
+//
+// It returns layer names. `tables` names the embedding layers. `plain` names the layer that selects
+// all inputs other than ids, and is empty if there are no such inputs.
 func (b *builder) embedColumns(columns []schemas.Column, classes int) (tables, plain []string) {
 	var ids []int
 	var spans [][]int
@@ -116,9 +117,8 @@ func (b *builder) embedColumns(columns []schemas.Column, classes int) (tables, p
 }
 
 // embedBag adds an embedding bag for a text or sequence column. Each n-gram receives only a small
-// share of the gradient, and the share shrinks as the number of classes grows. The layer's gain (a
-// constant scale factor) compensates for this, so that one learning rate suits both text and
-// numeric columns.
+// share of the gradient, especially if there are many classes. A constant scale factor (Gain)
+// compensates for this, so that one learning rate suits both text and numeric columns.
 func (b *builder) embedBag(c *schemas.Column, at, classes int) string {
 	greatest, _ := nn.MaxID(c)
 	l := nn.LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
@@ -136,8 +136,8 @@ func (b *builder) embedBag(c *schemas.Column, at, classes int) string {
 }
 
 // embedIDs adds embeddings for the id columns at the given input positions. The embeddings start at
-// zero and have no gain, so an id's influence grows with the number of its training examples, and a
-// rare id has almost none.
+// zero and are not scaled up. An id's influence therefore grows with the number of its training
+// examples, and a rare id has almost none.
 func (b *builder) embedIDs(columns []schemas.Column, at []int) string {
 	l := nn.LayerSpec{Name: fmt.Sprint("ids", len(b.spec.Layers)+1), Kind: "embedding",
 		From: []string{"input"}, Columns: at, Zeros: true}

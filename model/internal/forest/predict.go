@@ -18,12 +18,12 @@ type Predictor struct {
 	workspaces sync.Pool // reusable *workspace values, one for each concurrent prediction
 }
 
-// node is a tree node prepared for branchless traversal. Its key field is an index into
-// workspace.keys. If that entry exceeds the threshold, the traversal continues at index left+1, and
-// otherwise at index left.
+// node is a tree node that can be traversed without branch instructions. If workspace.keys[key]
+// exceeds the threshold, the next node is at index `left+1`. Otherwise it is at index `left`.
 //
-// A leaf is its own left child and tests keys[0], which never exceeds a threshold, so the traversal
-// stays at the leaf. In a leaf, the threshold field holds the offset of the leaf's values.
+// In a leaf, `left` points to the leaf itself and `key` is 0. keys[0] never exceeds a threshold, so
+// the traversal stays at the leaf. A leaf's `threshold` field holds the offset of its output
+// values.
 type node struct {
 	threshold int32
 	key, left uint32
@@ -126,8 +126,7 @@ func (s *workspace) read(row []float32) {
 	}
 }
 
-// walk advances each tree of a group to a leaf. The at argument holds the current node of each
-// tree.
+// walk advances each tree of a group to a leaf. at[k] is the current node of tree k.
 func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
 	step := func(k int) (key uint32) {
 		n := &nodes[at[k]]
@@ -136,13 +135,13 @@ func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
 	}
 	for range depth {
 		if step(0)|step(1)|step(2)|step(3)|step(4)|step(5)|step(6)|step(7) == 0 {
-			return // Only leaves have key 0, so all trees in the group have reached a leaf.
+			return // Only leaves have a `key` field of 0, so every tree has reached a leaf.
 		}
 	}
 }
 
-// add adds the values of the leaves that the trees in g have reached to the forest's raw scores
-// (sums).
+// add adds one leaf's values from each tree in g to `sums`, the forest's raw scores. `at` holds the
+// leaf that each tree has reached.
 func (p *Predictor) add(sums []float64, g *treeGroup, at *[lanes]uint32) {
 	nodes, values := p.nodes, p.Values
 	switch leaves := at[:g.trees]; {

@@ -11,7 +11,7 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// network takes the output layer and returns the finished model. It merges adjacent layers where
+// network builds the finished model whose output layer is `last`. It merges adjacent layers where
 // possible, names the layers and validates the result.
 func (b *builder) network(last *layer) (Result, error) {
 	freezeFormulas(last)
@@ -50,9 +50,8 @@ func (b *builder) network(last *layer) (Result, error) {
 // freezeFormulas freezes the constants that feed a logarithm, a square root or a reciprocal, so
 // that training cannot change them.
 //
-// It also simplifies the network if the network already requires a protocol version with gather
-// layers. In that case, each group of layers that only reorders values is replaced with a single
-// gather layer.
+// It also replaces each group of layers that only reorders values with a single gather layer. It
+// skips this step if gather layers would raise the protocol version that the network requires.
 func freezeFormulas(last *layer) {
 	layers, _ := topologicalOrder(last)
 	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
@@ -72,9 +71,10 @@ func freezeFormulas(last *layer) {
 	}
 }
 
-// freezeConstants walks backwards from l and freezes the scale layers that it passes. It stops at a
-// sigmoid or at any other layer with weights. These scale layers hold constants, and training must
-// not change the 1 in 1 - p, for example, or push the epsilon of a normalisation below zero.
+// freezeConstants freezes the scale layers that feed into l, because they hold the constants of a
+// formula. For example, training must not change the 1 in 1 - p, or make a normalisation's epsilon
+// negative. The search goes backwards from l, and stops at a sigmoid or at a layer with weights
+// that is not a scale layer.
 func (l *layer) freezeConstants(seen map[*layer]bool) {
 	if seen[l] || l.Activation == "sigmoid" || l.tensors != nil && l.Kind != "scale" {
 		return
@@ -148,8 +148,8 @@ func topologicalOrder(last *layer) (layers []*layer, readers map[*layer]int) {
 	return layers, readers
 }
 
-// fuse merges each layer into the layer that it reads, where possible. Two layers are not merged if
-// another layer also reads the earlier one. fuse returns the remaining layers.
+// fuse merges each layer into the layer that produces its input, where possible, and returns the
+// remaining layers. It does not merge into a layer whose output is also used elsewhere.
 func (b *builder) fuse(last *layer) []*layer {
 	layers, readers := topologicalOrder(last)
 	for _, l := range layers {
@@ -168,8 +168,10 @@ func (b *builder) fuse(last *layer) []*layer {
 }
 
 // fuseNext tries to merge the following layer into l, and reports whether it succeeded. Only
-// activation and scale layers can be merged. Merging a scale layer rewrites all of l's weights, so
-// their number is subtracted from *room, the import's remaining work budget.
+// activation and scale layers can be merged.
+//
+// `room` limits the total work of the import. Merging a scale layer rewrites all of l's weights, so
+// it reduces *room by the number of weights.
 func (l *layer) fuseNext(next *layer, room *int) bool {
 	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
 		return false

@@ -39,14 +39,15 @@ const (
 	// bias may use. Residuals of up to 9.5 standard deviations are therefore not clipped, and the
 	// other parameters keep at least √(1 − 0.95²), or 31%, of the norm.
 	maxOffsetShare = .95
-	// offsetGain multiplies the gradient of the output bias (the offset), which offsetSlope makes
-	// small. Without it, the offset would learn more slowly than the other parameters. That matters
-	// in the first run of a recurring job, which has only two rounds.
+	// offsetGain is a factor that speeds up the learning of the output bias (the offset). The
+	// bias's gradient is scaled down by offsetSlope, so it would otherwise learn more slowly than
+	// the other parameters. Speed matters because the first run of a recurring job has only two
+	// rounds.
 	offsetGain = 2
 )
 
-// biasOffset accumulates the gradient of the offset: the output bias through which a regression
-// model learns the label's mean.
+// biasOffset accumulates the gradient of a regression model's output bias, which is also called the
+// offset. This parameter learns the label's mean.
 type biasOffset struct {
 	// index is the position of the output bias in the parameters. It is -1 unless calibrated
 	// regression is in use.
@@ -55,9 +56,9 @@ type biasOffset struct {
 	clip  float64 // maximum gradient norm of one example or user, over all parameters
 	sum   float64
 
-	// The remaining fields describe the privacy unit (example or user) that is being clipped.
-	// seen is the number of the unit's examples that have been processed. It returns to 0 after the
-	// last one.
+	// `seen` counts the examples processed so far in the current privacy unit (one example or one
+	// user). It is reset to 0 after the unit's last example. The fields below also refer to this
+	// unit.
 	seen     int
 	residual float64 // residual is the sum of output minus target over the examples processed so far.
 	// reserved is the fraction of the clipping norm that is set aside for the output bias.
@@ -77,10 +78,12 @@ func newBiasOffset(n *Network, params []float32, p *Private) (o biasOffset, rest
 }
 
 // reserve divides the clipping norm between the output bias and the other parameters, for one
-// privacy unit (example or user). A large unit is passed in several calls. Each call gives the
-// summed residual and the number of examples of one part, followed by the number of examples in the
-// whole unit. The result of the last call is the clipping norm that remains for the other
+// privacy unit (an example or a user). It returns the clipping norm that remains for the other
 // parameters.
+//
+// A large unit is processed in parts, with one call per part, and only the last call's result is
+// valid. `residual` is the part's summed residual. `part` and `examples` are the numbers of
+// examples in the part and in the whole unit.
 func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64) {
 	if o.seen == 0 {
 		o.residual = 0
@@ -90,9 +93,9 @@ func (o *biasOffset) reserve(residual float64, part, examples int) (rest float64
 	return o.clip * math.Sqrt(1-o.reserved*o.reserved)
 }
 
-// add accumulates the output bias's gradient for one privacy unit (example or user), given the
-// unit's summed residual and number of examples. The gradient is limited to the share of the
-// clipping norm that the reserve method set aside.
+// add accumulates the output bias's gradient for one privacy unit (an example or a user). The
+// arguments are the unit's summed residual and its number of examples. The gradient is clipped to
+// the share of the clipping norm that biasOffset.reserve set aside.
 func (o *biasOffset) add(residual float64, examples int) {
 	o.sum += o.clip * offsetPart(residual, examples, o.reserved)
 }
@@ -122,10 +125,10 @@ func (o *biasOffset) applyGain(noised []float32) {
 	}
 }
 
-// exampleWeight returns the weight of each example of a user who has the given number of examples.
-// The weights add up to 1, so that the user's summed gradient stays within the clipping norm even
-// if all examples have the same label. Otherwise the sum would be clipped, most strongly for
-// unlikely labels, which would bias the predictions.
+// exampleWeight returns the weight of each of a user's examples. The weights add up to 1, so the
+// user's summed gradient stays within the clipping norm even if all examples have the same label.
+// Without the weights, clipping would shrink the gradients of unlikely labels the most, and so bias
+// the predictions.
 func exampleWeight(examples int) float64 { return 1 / float64(examples) }
 
 // Calibrated DP-SGD tries several labels on each example, to find the label with the largest
@@ -193,11 +196,12 @@ func argmin(logits []float32) float32 {
 	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
 }
 
-// setUnitWeights applies Private.Calibrated to examples [from, to) of the current chunk, before
-// they are clipped. These examples belong to one privacy unit (example or user), and the last
-// argument is the size of that whole unit. For regression, it divides the clipping norm between the
-// output bias and the other parameters. For classification, it scales each layer's output
-// gradients.
+// setUnitWeights calibrates examples [from, to) of the current chunk before they are clipped; see
+// Private.Calibrated. They must belong to one privacy unit (an example or a user). `examples` is
+// the total number of examples in that unit.
+//
+// For regression, it divides the clipping norm between the output bias and the other parameters.
+// For classification, it scales each layer's output gradients.
 func (c *clipper) setUnitWeights(from, to, examples int) {
 	if c.offset.index >= 0 {
 		c.clip = c.offset.reserve(c.residual(from, to), to-from, examples)

@@ -30,8 +30,8 @@ func (g *generator) byVectors(n reg.GPVirtual, sizes []int, body func(vectors in
 	g.Label(done)
 }
 
-// times emits a loop that repeats body. It reads the number of iterations, which must be at least
-// 1, from the kernel argument named by param.
+// times emits a loop that repeats `body`. `param` names the kernel argument that holds the number
+// of iterations, which must be at least 1.
 func (g *generator) times(param string, body func()) {
 	left, loop := g.word(param), g.label(param)
 	g.Label(loop)

@@ -105,8 +105,8 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 	}
 }
 
-// awaitsVectors reports whether the named model uses a text encoder that still has many of the
-// table's texts to convert to vectors. Run postpones the model's evaluation while that is the case.
+// awaitsVectors reports whether the named model's text encoder still has many texts to convert to
+// vectors. Evaluator.Run does not evaluate the model until most of them are converted.
 func (e *Evaluator) awaitsVectors(name string) bool {
 	m, _ := e.Server.Model(name)
 	if m == nil {
@@ -130,9 +130,11 @@ func (e *Evaluator) isDue(name string, last, now checkpoint) bool {
 	return last.rows != now.rows && !time.Now().Before(last.notBefore)
 }
 
-// refresh evaluates the release in use. It trains a local model once per release, and again
-// whenever the number of validation rows has changed by more than a quarter. It returns the
-// earliest time at which new rows may trigger the next evaluation.
+// refresh evaluates the named model's served release. It returns the earliest time at which new
+// rows may trigger the next evaluation.
+//
+// It also trains a local model for comparison, once per release. That model is retrained if the
+// number of validation rows changes by more than a quarter.
 func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, err error) {
 	start := time.Now()
 	version, evaluatedRows, err := e.measureServed(name)
@@ -159,8 +161,8 @@ func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, e
 func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows int, _ error) {
 	m, version := e.Server.Model(name)
 	if m == nil {
-		// The model is no longer being served, because its release was recalled after Run listed
-		// it.
+		// The model's release was recalled after this evaluation was scheduled, so the model is no
+		// longer served.
 		return 0, 0, store.ErrErased
 	}
 	known := e.results.get(name)

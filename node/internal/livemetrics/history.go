@@ -22,9 +22,9 @@ type history struct {
 	// Imports maps the id of each recent import to the range of days on which it added rows. If an
 	// import is deleted, the results for those days are removed.
 	Imports map[string]dayRange `json:"imports,omitempty"`
-	// FutureMark saves the old value of Mark if Mark had to be reset because it was more than a day
-	// ahead of the clock. The clock may have been set back only temporarily, so Mark is restored
-	// from FutureMark when the clock catches up.
+	// FutureMark is a backup of the Mark field. Mark is reset if it is more than a day ahead of the
+	// clock. The clock may be wrong only temporarily, so Mark is restored from this backup when the
+	// clock catches up.
 	FutureMark  examples.Mark `json:"ahead,omitzero"`
 	First       examples.Mark `json:"first"`   // value of Mark when the first release arrived
 	ReleaseMark examples.Mark `json:"learnt"`  // value of Mark when the current release arrived
@@ -42,8 +42,9 @@ type history struct {
 	// coordinators. The live metrics of all earlier releases are not sent either.
 	Withheld uint64 `json:"withheld,omitempty"`
 
-	// open holds the scores on the rows that have arrived today and are not in Periods yet. These
-	// are the rows after Mark, up to openEnd. The scores are recomputed whenever the table changes.
+	// `open` holds provisional scores for the rows that arrived today and are not in h.Periods yet.
+	// These rows lie between the positions Mark and openEnd. The scores are recomputed whenever the
+	// table changes.
 	open    *Period
 	openEnd examples.Mark
 }
@@ -113,8 +114,7 @@ func (h history) all() []Period {
 	return h.Periods
 }
 
-// drop removes the results that were computed from the rows of certain days. The drops callback
-// selects the days.
+// drop removes the results of every day for which `drops` returns true.
 func (h *history) drop(drops func(day time.Time) bool) {
 	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p Period) bool { return drops(p.Day) })
 	h.Points = slices.DeleteFunc(slices.Clone(h.Points), func(f point) bool { return drops(f.Day) })

@@ -15,10 +15,11 @@ import (
 // queue of pending erasures, it fetches the orders again. Until it has done so, Follower.Behind
 // returns an error, and the node must not use any row or model that a missing order could forbid.
 
-// Refetch finds erasure orders that the node has lost, and arranges for Run to fetch them again. An
-// order is lost if the node accepted it and has not confirmed it, but it is missing from the node's
-// queue of pending erasures. The waits callback reports whether an order is in that queue. Call
-// Refetch before Run.
+// Refetch finds erasure orders that the node has lost, so that Run fetches them again. Call it
+// before Run.
+//
+// An order is lost if it was accepted but not yet confirmed, and is missing from the node's queue
+// of pending erasures. The function `waits` reports whether an order is in that queue.
 func (f *Follower) Refetch(waits func(number uint64) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -59,10 +60,11 @@ func (f *Follower) LacksRecalls() bool {
 	return f.verified.lost != nil
 }
 
-// hasLostConfirmation reports whether the node had already confirmed an order before it lost its
-// file of orders. It relies on the coordinators' list of unconfirmed orders. A confirmed erasure
-// must not run again, because the node owner may have cancelled it or the customer may have
-// returned. f.mu must be held.
+// hasLostConfirmation reports whether the node confirmed an order before it lost its file of
+// orders. It infers this from the coordinators' list of unconfirmed orders. f.mu must be held.
+//
+// A confirmed erasure must not run again: the node owner may have cancelled it since, or the erased
+// customer may have come back.
 func (f *Follower) hasLostConfirmation(number uint64) bool {
 	open := f.announced.GetUnanswered()
 	at, listed := slices.BinarySearch(open, number)
@@ -94,8 +96,9 @@ func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.behind, f.verified.lost = false, nil
-	// An erasure order that was lost and has not been sent again is no longer in the audit log.
-	// Remove it, or the node would wait for that order again after every restart.
+	// The coordinators have now sent all orders again. Any erasure order that is still missing must
+	// have been lost from the audit log too. Forget it, or the node would wait for it after every
+	// restart.
 	f.verified.entries = slices.DeleteFunc(f.verified.entries,
 		func(e *entry) bool { return !e.Taken && e.Recall == nil && e.Answer == nil })
 	if err := f.verified.save(); err != nil {

@@ -12,13 +12,14 @@ import (
 // basisRetryInterval is the delay before fetchBases retries a failed request.
 const basisRetryInterval = 10 * time.Minute
 
-// fetchBases asks the coordinators for the acceptance.Basis of each served release that lacks one.
-// A Basis determines which rows are used to evaluate the release. It is missing if an older version
-// of choir fetched the release, or if the file of evaluation results was lost. fetchBases returns
-// the maximum time until it should be called again.
+// fetchBases downloads the missing acceptance.Basis of each served release. It returns how long the
+// caller may wait before calling it again.
 //
-// A node with privacy-protected rows sends no request, because the request would reveal which
-// release it serves. It gets a Basis with the next release instead.
+// A Basis determines which rows are used to evaluate a release. It can be missing because an older
+// version of choir fetched the release, or because the file of evaluation results was lost.
+//
+// A node with protected rows downloads nothing, because the request would reveal which release it
+// serves. It gets a Basis with the next release instead.
 func (f *Follower) fetchBases(ctx context.Context) (wait time.Duration) {
 	wait = math.MaxInt64
 	for _, used := range f.Server.InUse() {

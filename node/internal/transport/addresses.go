@@ -64,8 +64,8 @@ func UnknownAddresses(addresses, known []string) (out []string) {
 	return out
 }
 
-// PreferAdvised takes the upload addresses that a poll reply recommends, and makes the client try
-// them first. The recommendation omits coordinators that cannot decrypt the task's updates.
+// PreferAdvised makes the client try the given upload addresses first. The addresses come from a
+// poll reply, which omits coordinators that cannot decrypt the task's updates.
 func (c *Client) PreferAdvised(advised []*choirv1.UploadAddress) {
 	var named []string
 	for _, a := range advised {

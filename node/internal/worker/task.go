@@ -21,13 +21,13 @@ import (
 // the cause when it cancels the task's context.
 var ErrRoundOver = errors.New("the round ended before this node finished")
 
-// Do runs a task and reports whether it succeeded. Afterwards it requests the outcomes of any
+// Do runs a task and reports whether it succeeded. Afterwards it asks the coordinators about
 // earlier updates that have no receipt or refusal yet.
 //
-// The sending callback, which may be nil, lets the caller send the next poll together with the
-// update. Do calls it just before it uploads an unmasked update. Its argument holds the fields that
-// AddToPoll would set once a coordinator has accepted that update. Do skips the callback if the
-// next poll has to report declined tasks or unsuitable jobs.
+// `sending` is an optional callback that lets the caller send the next poll together with the
+// update. Do calls it just before uploading an unmasked update, unless the next poll has to report
+// declined tasks or unsuitable jobs. The callback receives a poll request that is filled in as if
+// the update had already been accepted.
 func (w *Worker) Do(
 	ctx context.Context, arrived *choirv1.Task, sending func(*choirv1.PollRequest),
 ) bool {
@@ -52,9 +52,8 @@ func (w *Worker) Do(
 	case err != nil && ctx.Err() != nil && len(disk.Files()) > 0:
 		w.interrupted = w.Progress.Of(t.Key)
 	case err != nil && ctx.Err() != nil:
-		// The node is stopping, so it declines the task. If the update has already been computed
-		// and saved to disk, the node still sends it after the restart, provided that the attempt
-		// is still open.
+		// The node is shutting down, so it declines the task. An update that was already saved to
+		// disk is still sent after the restart, if the attempt is open then.
 		w.queueDecline(declineFor(t.Key, refusal.Public(reasons.Stopped)))
 	case err == nil:
 		disk.KeepOnly()

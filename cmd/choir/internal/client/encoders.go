@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// SendEncoders uploads each of the job's encoders that the coordinators do not have yet. The file
-// callback returns an encoder's contents, and is called only for encoders that must be uploaded.
+// SendEncoders uploads the job's text encoders that the coordinators do not have yet. It calls the
+// function `file` to read each encoder that must be uploaded.
 func (f *Federation) SendEncoders(
 	ctx context.Context, spec *choirv1.JobSpec, file func(jobspec.Encoder) ([]byte, error),
 	stderr io.Writer,

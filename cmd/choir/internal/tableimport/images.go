@@ -60,8 +60,8 @@ func (e imageInliner) Import(
 	if refused != nil {
 		return got, usererr.WithKind(refused, node.ErrNotImported)
 	}
-	// If reading the file here produced no validation warnings, report the node's warnings. The
-	// node can also compare the file with the rows that it already has.
+	// This command found no validation warnings in the file, so report the node's warnings instead.
+	// The node may find more, because it can compare the file with its stored rows.
 	if len(skipped.Warnings) == 0 {
 		skipped.Warnings = got.Skipped.Warnings
 	}

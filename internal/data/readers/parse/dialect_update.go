@@ -10,17 +10,19 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// This file updates the format options that a table saves between imports. A file that contradicts
-// the saved format is either a one-off or the first file of a changed export, and only the next
-// file can show which. The table therefore keeps both the usual format and the deviating ("odd")
-// one. The next file whose format is evident, or is set explicitly, settles the question. A file
-// that could be read either way is rejected.
+// The code below updates the format options that a table saves between imports. If an imported file
+// contradicts the saved format, it may be an exception, or the format may have changed for good.
+// The table therefore keeps both its usual format and the deviating ("odd") one. The next file
+// whose format is evident, or is set explicitly, decides between them. Until then, a file that
+// could be read either way is rejected.
 
-// updateForm updates one saved format option, such as the date order, after a file was imported. A
-// table saves its usual format and, if a recent file deviated from it, that file's (odd) format.
-// The last argument is the imported file's format, or empty if the file did not reveal it. If that
-// format matches either saved one, or none is saved, it becomes the only saved format. Otherwise it
-// is saved as the odd format.
+// updateForm returns the new saved values of one format option, such as the date order, after a
+// file was imported. `usual` is the table's usual value. `odd` is the value of a recent file that
+// deviated from it, if any. `shown` is the imported file's value, or empty if the file did not
+// reveal it.
+//
+// If `shown` matches a saved value, or none is saved, it becomes the only saved value. Otherwise it
+// replaces `odd`.
 func updateForm(usual, odd, shown string) (_, _ string) {
 	switch {
 	case shown == "":
@@ -31,18 +33,18 @@ func updateForm(usual, odd, shown string) (_, _ string) {
 	return usual, shown
 }
 
-// updateNumbers updates the table's saved number format after a file was imported. The file matches
-// a saved format if it has the same decimal separator and the same field separator. A matching
-// format becomes the table's only one. Any other format is saved next to the usual one, until a
-// later file shows which of the two applies.
+// updateNumbers updates the table's saved number format after a file was imported. If the file has
+// the same decimal separator and field separator as a saved format, the table keeps only the file's
+// format. Otherwise the table keeps both its usual format and the file's, until a later file shows
+// which one applies.
 func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	agrees := func(separator, form string) bool {
 		return form != "" && separator == s.separator &&
 			dialects.HasDecimalComma(form) == dialects.HasDecimalComma(s.form)
 	}
 	switch {
-	// A Parquet file, workbook or JSON file does not change the format saved from CSV files, unless
-	// the user set its number format explicitly.
+	// The file has no field separator, so it is Parquet, a workbook or JSON. Keep the number format
+	// that was saved from CSV files, unless the user has set one explicitly.
 	case s.separator == "" && !s.given && d.Separator != "":
 	case d.Numbers == "":
 		d.Separator, d.Numbers = s.separator, s.form
@@ -54,10 +56,12 @@ func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	}
 }
 
-// updateEncoding updates the table's saved text encoding after a file with the given encoding was
-// imported. UTF-8 can be detected reliably, so it clears the saved encoding. If the file is in
-// windows-1252 or GBK and the table's usual encoding is the other one, both are saved until a later
-// file shows which applies.
+// updateEncoding updates the table's saved text encoding after a file was imported. `shown` is that
+// file's encoding.
+//
+// A UTF-8 file clears the saved encoding, because UTF-8 can be detected reliably. If a table's
+// files switch between windows-1252 and GBK, both encodings are saved until a later file shows
+// which one applies.
 func updateEncoding(d *dialects.Dialect, shown string) {
 	switch shown {
 	case dialects.EncodingUTF8:
@@ -72,9 +76,9 @@ func updateEncoding(d *dialects.Dialect, shown string) {
 	}
 }
 
-// updateLabels updates the table's saved words for true and false in a boolean label after a file
-// was imported. If the file's words differ from the usual ones, both pairs are saved until a later
-// file shows which applies.
+// updateLabels runs after a file was imported. It updates the table's saved pair of words that mean
+// true and false in a boolean label. If the file uses a different pair, both pairs are saved until
+// a later file shows which one applies.
 func updateLabels(d *dialects.Dialect, f *fieldParser) {
 	yes, no := f.yes, f.no
 	switch w := &f.labels; {
@@ -97,16 +101,16 @@ func updateLabels(d *dialects.Dialect, f *fieldParser) {
 			return
 		}
 	}
-	// The word for false is unknown, so do not save the word for true either. On its own, it would
-	// make later imports read any other text as false.
+	// The word that means false is unknown, so do not save the word that means true either. If only
+	// that word were saved, later imports would read every other label as false.
 	if no == "" {
 		yes = ""
 	}
 	d.Positive, d.Negative, d.Odd.Positive, d.Odd.Negative = yes, no, "", ""
 }
 
-// readLabel parses a boolean label with the words for true and false that are saved in o. ok is
-// false if the label is not valid in that format.
+// readLabel parses a word as a boolean label. The saved format o says which words mean true and
+// false. `ok` is false if the word is neither.
 func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	if o.Positive != dialects.StandardLabels {
 		return word == o.Positive, word == o.Positive || word == o.Negative
@@ -116,26 +120,26 @@ func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	return x[0] == 1, err == nil
 }
 
-// rulesOut reports whether the file's labels prove that it is not in the given format, which an
-// earlier file used instead of the table's usual one. The proof is a label that is valid in the
-// usual format but invalid in the given one.
+// rulesOut reports whether the file's labels prove that the file is not in the format `odd`. That
+// is the format of an earlier file that deviated from the table's usual format. One label that is
+// valid in the usual format but not in `odd` is enough.
 func (w *labelWords) rulesOut(odd dialects.OddForms) bool {
 	_, yes := readLabel(odd, w.yes)
 	_, no := readLabel(odd, w.no)
 	return w.usedYes && !yes || w.usedNo && !no
 }
 
-// isAmbiguous reports whether the file's labels can be read in two ways. This is the case if they
-// are valid both in the table's usual format and in the given format of an earlier file, but with
-// different meanings.
+// isAmbiguous reports whether the file's labels have two possible meanings. They do if they are
+// valid in both of the table's saved formats, but the formats disagree on which label means true.
+// `odd` is the saved format that differs from the usual one.
 func (w *labelWords) isAmbiguous(odd dialects.OddForms) bool {
 	yes, _ := readLabel(odd, w.yes)
 	no, _ := readLabel(odd, w.no)
 	return !w.rulesOut(odd) && (w.usedYes && !yes || w.usedNo && no)
 }
 
-// checkAmbiguous applies when earlier imports into the table used two different formats. It returns
-// an error if this file could be in either format, so that the user must specify which.
+// checkAmbiguous returns an error if earlier imports into the table used two different formats and
+// this file could be in either. The error asks the user to specify the format.
 func (f *fieldParser) checkAmbiguous() error {
 	d, s := f.config.earlier(), f.decimals
 	either := func(kind error, what, flag, usual, odd string) error {

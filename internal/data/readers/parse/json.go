@@ -18,8 +18,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// ReadJSON passes a row to the callback for every object in a JSON Lines file, or in a file that
-// consists of one JSON array.
+// ReadJSON reads a JSON Lines file, or a file that consists of one JSON array. It converts every
+// object to a row and passes the row to the function `each`.
 func (p Parser) ReadJSON(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -64,8 +64,8 @@ func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
 	return nil
 }
 
-// addAliasHint extends the error about a missing key with a hint that one of the unknown keys may
-// be its new name.
+// addAliasHint adds a hint to err, which reports that a column is missing from a JSON object. The
+// hint says that the column may have been renamed to one of the file's unknown keys.
 func (f *LineReader) addAliasHint(err error, k int) error {
 	if f.everSeen[k] || len(f.skipped.Further) == 0 {
 		return err
@@ -74,9 +74,9 @@ func (f *LineReader) addAliasHint(err error, k int) error {
 	return usererr.WithKind(fmt.Errorf("%w; %s", err, hint), validate.ErrUnknownColumn)
 }
 
-// checkKeys validates the union of all objects' keys as if it were a CSV header. The label may be
-// absent, because it is possible that no row has a label yet. In a batch of events, the owner
-// column may be absent too, as in guest orders.
+// checkKeys validates the keys of all JSON objects together, as if they formed a CSV header. The
+// label column may be absent, because the rows may not have labels yet. In a batch of events, the
+// column that identifies the customer may be absent too, for example if all orders are from guests.
 func (f *LineReader) checkKeys() error {
 	if f.objects == 0 {
 		return nil
@@ -209,9 +209,9 @@ func (f *LineReader) unknownKey(name string) error {
 	return growth.MarkStrict(f.fields.config.Growth, err)
 }
 
-// asText reports whether a JSON number must be parsed as text, as in CSV. This applies to times,
-// categories that accept unlisted values (Open), boolean labels, and numbers that are configured to
-// mean a missing value.
+// asText reports whether a JSON number must be parsed as text, like a CSV field. This is true in
+// time columns, in open category columns and in boolean labels. It is also true for a number that
+// is configured to mean a missing value.
 func (f *LineReader) asText(k int, x float64) bool {
 	c := &f.schema.Columns[k]
 	return c.Kind == schemas.Time || c.Open || k == f.label && c.Kind == schemas.Boolean ||
@@ -219,8 +219,8 @@ func (f *LineReader) asText(k int, x float64) bool {
 			slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
 }
 
-// jsonError converts a JSON decoding error to a message for the user. If err is nil, it uses the
-// last argument as the message.
+// jsonError converts a JSON decoding error to an error for the user. If err is nil, the error's
+// text is `otherwise`.
 func jsonError(d *json.Decoder, err error, otherwise string) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):

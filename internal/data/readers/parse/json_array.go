@@ -88,10 +88,11 @@ func (a *jsonArray) end(name string) (line int, object []byte, err error) {
 // lineCounter is a reader that records the offsets of line endings, so that a byte offset can be
 // converted to a line number although the decoder reads ahead.
 type lineCounter struct {
-	r     io.Reader
-	read  int64
-	ends  []int64 // offsets of the line endings after the most recently queried offset
-	lines int     // number of line endings before the most recently queried offset
+	r    io.Reader
+	read int64
+	// offsets of the line endings that come after the offset last passed to lineCounter.at
+	ends  []int64
+	lines int // number of line endings before the most recently queried offset
 }
 
 func (l *lineCounter) Read(b []byte) (int, error) {

@@ -15,9 +15,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// entry is an item in the table's index (the directory): a block, an import record or a named
-// value. Each entry is stored under a bbolt key, which is called its slot. All entries are
-// encrypted with the table's wrapping key.
+// entry is an item in the table's directory. It describes a block, an import or a named value. Each
+// entry is encrypted and stored in the bbolt database, under a database key called its slot. The
+// encryption uses the table's wrapping key.
 type entry interface {
 	slot() string
 	encode() []byte

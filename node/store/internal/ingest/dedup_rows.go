@@ -27,18 +27,19 @@ type rowMatcher struct {
 	file   rowSource
 	absent []string // the columns that the file lacks
 	blocks []*engine.Block
-	// includes selects the stored rows that are compared with the file.
+	// `includes` reports whether a stored row should be compared with the file.
 	includes table.Predicate
-	// skips selects columns to ignore, in addition to those that the file lacks. It may be nil.
+	// `skips` reports whether a column is ignored in the comparison. It may be nil. Columns that
+	// the file lacks are always ignored.
 	skips func(*schemas.Column) bool
-	// trusts reports whether the rows that the file has in common with an import are real
-	// duplicates, and not equal by coincidence.
+	// `trusts` reports whether matches between the file and an earlier import are real duplicates,
+	// rather than rows that are equal by coincidence.
 	trusts func(overlap.Verdict) bool
 
 	// verdicts holds the result of comparing the file with each import. The run method sets it.
 	verdicts []overlap.Verdict
-	// copies is the number of stored rows that equal a row of the file but were not paired, because
-	// each row is paired at most once. The run method sets it.
+	// `copies` counts the stored rows that equal a row of the file but remain unpaired, because
+	// that row is already paired. It is set by rowMatcher.run.
 	copies int
 
 	// paired holds the rows that are already paired: index 0 for the file's rows, and index 1 for
@@ -65,9 +66,9 @@ func (m bitset) addAll(other bitset) {
 	}
 }
 
-// run pairs the file's rows with equal stored rows, and calls the do callback for each pair. The
-// callback receives the row's number in the file and the location of the stored row. That location
-// is Block.Place<<16 plus the row's index in the block.
+// run pairs the file's rows with equal stored rows, and calls `do` for each pair. n is the row's
+// number in the file. `stored` is the stored row's location, encoded as (block number << 16) +
+// index in the block.
 func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
 	added := m.addedColumns()
 	chosen := make([]bool, len(m.tx.Base().Imports))
@@ -156,12 +157,12 @@ func (m *rowMatcher) pairByKind(
 	return pairs, nil
 }
 
-// compare makes one pass over the rows of the file and of the table that are not paired yet. It
-// ignores the columns that are listed in the "without" argument.
+// compare makes one pass over the unpaired rows of the file and of the table. It ignores the
+// columns listed in `without`.
 //
-// For each import, the trusts callback decides whether the equal rows are real duplicates. If so,
-// compare sets that import's element of the chosen slice to true. Finally, it pairs the file's rows
-// with the equal rows of all chosen imports.
+// For each import i, it calls `trusts` to decide whether the matching rows are real duplicates, and
+// if so sets chosen[i] to true. It then pairs the file's rows with the matching rows of all chosen
+// imports.
 func (m *rowMatcher) compare(
 	ctx context.Context, without []string, counts table.Predicate, chosen []bool,
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
@@ -206,21 +207,22 @@ func (m *rowMatcher) importNumbers() map[string]int {
 	return numbers
 }
 
-// rowKinds groups stored rows by which of the given columns they lack. Each group is a "kind".
+// rowKinds groups stored rows by their missing columns. Rows that lack the same columns form one
+// group, called a kind. Only the columns in the `columns` field are considered.
 type rowKinds struct {
 	shape   *engine.Shape
 	columns []string
 	seen    map[string]bool
 }
 
-// maxKinds is the maximum number of groups in a rowKinds. Each group needs its own pass over the
-// rows. A stored row that would need a further group is paired only with an exactly equal row of
+// maxKinds limits the number of groups that rowKinds forms, because each group costs one pass over
+// the rows. Stored rows that fit in none of these groups are paired only with exactly equal rows of
 // the file.
 const maxKinds = 16
 
-// of returns the row's kind, which is the names of the columns that the row lacks, each followed by
-// a newline. It returns "" if the row lacks no column, or if its kind is new and there are already
-// maxKinds kinds.
+// of returns a string that identifies the row's group (its kind). The string lists the columns that
+// the row lacks, one per line. It is empty if the row lacks no column, or if a new group would
+// exceed the limit maxKinds.
 func (k *rowKinds) of(row schemas.Row) (kind string) {
 	for _, name := range k.columns {
 		at := k.shape.Columns[name]

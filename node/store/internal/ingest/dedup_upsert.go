@@ -23,57 +23,56 @@ import (
 // ErrRepeatedKey is wrapped by the error about a file or batch in which two rows have the same key.
 var ErrRepeatedKey = errors.New("two rows have the same key")
 
-// upsert merges incoming rows into a table with a key. It sorts their keys to look them up in the
-// index, then sorts the matches by block to compare them with the stored rows. As a result it reads
-// each index page and each block once, whatever the order of the rows, and keeps one bit per row in
-// memory.
+// upsert merges incoming rows into a table that has a key column. It sorts the rows by key to look
+// them up in the index. It then sorts the matches by block to compare them with the stored rows.
+// Each index page and each block is therefore read only once, and memory use is one bit per row.
 //
 // A changed row is replaced in place. It keeps its import, its split and the day on which it was
-// first seen. It gets a new arrival time. Otherwise its updated timestamp could be later than its
-// arrival and so appear to be in the future, and the row would expire early.
+// first seen, but gets a new arrival time. With the old arrival time, a newer timestamp in the row
+// would seem to be in the future, and the row would expire early.
 type upsert struct {
 	tx     *table.Tx
 	name   string // file name, for error messages
 	keys   *schemas.Keys
 	hasher *rowHasher
 	times  forget.Times
-	// histories locates the derived history columns, which hold sequences of ids from earlier rows.
-	// These columns are cleared before a row is stored. Otherwise, when a row is replaced, its old
-	// values would survive in the history columns of other rows.
+	// `histories` locates the history columns, which hold sequences of ids copied from earlier
+	// rows. These columns are cleared before a row is stored. Otherwise they would keep copies of
+	// values from rows that are later replaced.
 	histories   *forget.Histories
 	index       *table.KeyIndex // the table's key index; nil until match opens it
 	absent      absentSets
 	timeChanges timeChanges
-	// changed collects the numbers that a file adds or replaces, for validation. It is nil if the
-	// rows come from a batch.
+	// `changed` collects the numeric values that a file adds or replaces, so that they can be
+	// validated. It is nil if the rows come from a batch instead of a file.
 	changed changedValues
 	review  *validate.Review // validation of the incoming rows; may be nil
 
-	// corrections clears validation warnings when the flagged rows are replaced with corrected
-	// rows. The match method initialises it.
+	// `corrections` clears a validation warning once the rows that caused it are replaced with
+	// corrected rows. It is initialised by upsert.match.
 	corrections corrections
 
 	// row returns incoming row n, counting from 0. The result is valid until the next call. Access
 	// in ascending order is fast.
 	row func(n int) (schemas.Row, error)
-	// replaced is called for each stored row that is replaced. It may be nil.
+	// `replaced` is an optional callback. It is called whenever a stored row is overwritten.
 	replaced func(before, after schemas.Row, wasHidden bool)
-	// place is used if the input is a directory of files. It converts a line number in the whole
-	// input to a file name and a line number in that file (see readers.CSV). It may be nil.
+	// `place` converts a line number in the whole input to a file name and a line number in that
+	// file. It is used if the input is a directory of files (see readers.CSV), and may be nil.
 	place *func(line int) (part string, own int)
 	// onlyAdds is true if stored rows must not be replaced, which is the case when a batch is
 	// retried. An incoming row that the table already has is then counted as unchanged, even if its
 	// values differ.
 	onlyAdds bool
 
-	// byKey holds one record per incoming row, sorted by key. A record contains the key and the row
-	// number, a hash of the row's values, the line number, and the number that absentSets assigned
-	// to the row's missing columns.
+	// byKey holds one record per incoming row, sorted by the row's key. Each record has the key,
+	// the row number, a hash of the row's values and the line number. Its last field identifies the
+	// columns that the row lacks; see absentSets.
 	byKey   *sorter.Sorter
 	matched []uint64 // one bit per incoming row, set if the table has the row
-	// returning holds the incoming rows whose key is in the index although the stored row has been
-	// removed. These rows are added again with their original first-seen time. Each record contains
-	// the row number, 0, and that time.
+	// `returning` holds the incoming rows that were stored once and later removed, so that their
+	// keys are still in the index. They are added again with their original first-seen time. Each
+	// record is (row number, 0, first-seen time).
 	returning *sorter.Sorter
 	pending   []replacement
 	counts    struct{ replaced, unchanged, recognised int }
@@ -97,9 +96,9 @@ func (u *upsert) close() {
 	}
 }
 
-// add registers the next incoming row for the merge, and returns its key. It clears the row's
-// derived history columns (sequences of ids from earlier rows). The absent argument lists the
-// columns that the row lacks.
+// add registers the next incoming row for the merge, and returns its key. `absent` lists the
+// columns that the row lacks. It also clears the row's history columns, which hold sequences of ids
+// derived from earlier rows.
 func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
 	key, ok := table.RowKey(u.keys, row)
 	if !ok {
@@ -130,10 +129,13 @@ func (u *upsert) match(ctx context.Context) (err error) {
 		return err
 	}
 	u.corrections = newCorrections(u.tx)
-	// Collect the incoming rows whose keys are in the index, sorted by the block that holds the
-	// stored row. Each record contains the Block.Place, the key and the row number, and a hash of
-	// the row's values. Its last field combines the key's first-seen time with the number that
-	// absentSets assigned to the row's missing columns.
+	// Collect the incoming rows whose keys are already in the index. Sort them by the block that
+	// holds the matching stored row. Each record has these fields:
+	//
+	//   - the block's number
+	//   - the row's key and number (two fields)
+	//   - a hash of the row's values
+	//   - the key's first-seen time, packed with the id of the row's set of missing columns
 	known := u.tx.NewSorter()
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
@@ -157,8 +159,8 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	return u.replace(false)
 }
 
-// lookUp finds the incoming rows whose keys are in the index, and adds them to the given sorter. It
-// returns an error if the input has duplicate keys.
+// lookUp finds the incoming rows whose keys are in the index, and adds them to `known`. It returns
+// an error if two incoming rows have the same key.
 func (u *upsert) lookUp(known *sorter.Sorter) error {
 	var last sorter.Record
 	var lines [2]uint64 // lines of the first duplicate pair in the file
@@ -245,10 +247,9 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	return u.replace(false)
 }
 
-// revives reports whether importing a row again makes its expired stored copy usable again. That is
-// the case if the stored row's age is measured from its arrival, and not from a timestamp of its
-// own. The import then restarts the row's retention period, just as if the expired copy had already
-// been destroyed.
+// revives reports whether an expired stored row becomes usable when the same row is imported again.
+// It does if the row has no timestamp of its own, so that its age is measured from its arrival. The
+// import then restarts the row's retention period, as if the row were new.
 func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	m := &rows.Meta[i]
 	if m.Hidden&table.HiddenExpired == 0 {
@@ -258,8 +259,8 @@ func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	return !dated
 }
 
-// replacement records that incoming row n will replace a stored row. The stored row is row i of the
-// block with the given Block.Place.
+// replacement pairs an incoming row with the stored row that it will overwrite. n is the incoming
+// row's number. `place` identifies the stored row's block, and i is the row's index in that block.
 type replacement struct {
 	place  uint64
 	i, n   int
@@ -270,9 +271,9 @@ type replacement struct {
 // full reports whether the rows of the pending replacements would use about 4 MiB or more.
 func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >= 1<<19 }
 
-// replace overwrites stored rows with the incoming rows that are listed in u.pending. The newKeys
-// argument is true if the stored rows had no keys until now. In that case their keys are added to
-// the index, and the rows keep their arrival times.
+// replace overwrites stored rows with the incoming rows listed in u.pending. Pass true for
+// `newKeys` if the stored rows had no keys until now. Their keys are then added to the index, and
+// the rows keep their arrival times.
 func (u *upsert) replace(newKeys bool) error {
 	all, now := u.pending, u.tx.Now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
@@ -320,8 +321,8 @@ func (u *upsert) replace(newKeys bool) error {
 // appendNewRows appends the rows that the table does not have yet, and flushes the index.
 func (u *upsert) appendNewRows(ctx context.Context, a *engine.Appender) error {
 	next := 0
-	// addUpTo appends the new rows up to and including row number end. The "first" argument is the
-	// time at which the key of that last row was first seen, or 0 if the key is new.
+	// addUpTo appends the new rows up to and including row number `end`. `first` is the first-seen
+	// time of that row's key, or 0 if the key is new.
 	addUpTo := func(end int, first int64) error {
 		for ; next <= end; next++ {
 			if u.isMatched(next) {

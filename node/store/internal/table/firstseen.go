@@ -20,18 +20,22 @@ const (
 	// UnknownFirstSeen is the first-seen time of a key whose real first-seen time is unknown. It is
 	// so early that a private job that reads only recent days never includes the row.
 	UnknownFirstSeen = 1
-	// catchUpName is the name under which a table stores the end of the catch-up period after a
-	// restore. During that period, a key that seems new may be an old key that the backup lacks.
-	// The value is missing if the table was never restored. It is empty from the restore until the
-	// first new key arrives.
+	// catchUpName names the stored value that records when a table's catch-up period ends. This
+	// period follows a restore. During it, a row key that seems new may be an old one that the
+	// backup lacks.
+	//
+	// The value does not exist if the table was never restored. After a restore, it is empty until
+	// the first new row key arrives.
 	catchUpName = engine.LocalPrefix + "keys/catch-up"
 	daySeconds  = 24 * 60 * 60
 )
 
-// FirstSeenOfNew returns the first-seen time for a key that is not in the index. That is normally
-// the current time (now). After a restore, however, the node owner imports the rows that the backup
-// lacks, and their keys only seem to be new. For 24 hours from the first such key, new keys
-// therefore get UnknownFirstSeen.
+// FirstSeenOfNew returns the first-seen time for a row key that is not in the index. Normally it
+// returns `now`.
+//
+// After a restore, the node owner imports the rows that the backup lacks, whose keys only seem to
+// be new. FirstSeenOfNew therefore returns UnknownFirstSeen for 24 hours, starting with the first
+// new key after the restore.
 func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	if x.unknownUntil == 0 {
 		until, err := x.tx.catchUpEnd(now)
@@ -68,17 +72,17 @@ func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }
 
-// MarkKeysLost records that the key index may have lost keys. The stored rows are indexed again
-// when the index is next opened. As after a restore, keys that seem new get UnknownFirstSeen for 24
-// hours.
+// MarkKeysLost records that the key index may be incomplete. The index is rebuilt from the stored
+// rows when it is next opened. A key that seems new may then be a lost one. For 24 hours, new keys
+// therefore get UnknownFirstSeen as their first-seen time.
 func (tx *Tx) MarkKeysLost() error {
 	return errors.Join(tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
 }
 
-// KeepFirstSeen is called when a restore replaces a table whose rows have all been deleted
-// (emptied). That table's key index still records when each key was first seen. KeepFirstSeen
-// merges it into the restored index, so that no key gets a new first-seen day. The argument may be
-// nil. The transaction must hold the lock.
+// KeepFirstSeen preserves the first-seen days of row keys across a restore. `emptied` is the table
+// that the restore replaces, and may be nil. Its rows have all been deleted, but its key index
+// still records when each key was first seen. KeepFirstSeen merges that index into the restored
+// one. The transaction must hold the lock.
 func (tx *Tx) KeepFirstSeen(emptied *Table) error {
 	for _, name := range tx.Base().ValueNames(keyIndexName) {
 		inIndex := name == keyIndexName || strings.HasPrefix(name, keyIndexName+"/")
@@ -117,8 +121,8 @@ func (tx *Tx) mergeKeys(values keyindex.Values) error {
 		case err != nil:
 			return err
 		case !found:
-			// Keep only the key's first-seen time. Block.Place 0 means that the key has no stored
-			// row, because no block has that number.
+			// Record the key's first-seen time, but no stored row. Block number 0 means "no row",
+			// because no block has that number.
 			return x.Note(old.Key, 0, old.First)
 		case e.First/daySeconds != old.First/daySeconds:
 			if err := twice.Add(sorter.Record{e.Place, e.High, uint64(e.Low)}); err != nil {
