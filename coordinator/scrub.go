@@ -19,9 +19,10 @@ const (
 // readTimes tracks which blobs are due to be verified again.
 type readTimes map[state.Digest]time.Time // time of each blob's last verification
 
-// due returns the blobs in live whose last verification is at least scrubInterval ago. On the first
-// call, it returns all of them. A blob that first appears in a later call has just been written, so
-// it is treated as verified. due also drops the entries of blobs that are no longer in live.
+// due returns the blobs that are due for verification, out of those in use (live). A blob is due if
+// it was last verified at least scrubInterval ago. On the first call, all blobs are due. A blob
+// that first appears in a later call has just been written, so it is treated as verified. Blobs
+// that are no longer in use are forgotten.
 func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest) {
 	next := readTimes{}
 	for _, id := range live {
@@ -107,10 +108,10 @@ func (d *damageLog) summary() string {
 // scrubRetry is the retry delay after a failed repair of the Raft log.
 const scrubRetry = 10 * time.Minute
 
-// scrubLog checks the Raft log and snapshots on disk for corruption once a day. It skips the check
-// at startup, because they have just been read then. A single damaged entry would prevent this
-// coordinator from restarting, so it is best found and repaired while the other coordinators are
-// running.
+// scrubLog checks the Raft log and snapshots on disk for corruption once a day. A single damaged
+// entry would prevent this coordinator from restarting, so damage is best repaired early, while the
+// other coordinators are running. There is no check at startup, because starting already reads
+// these files.
 func (c *Coordinator) scrubLog(ctx context.Context) {
 	last := c.deps.Now()
 	for ctx.Err() == nil {

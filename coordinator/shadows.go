@@ -12,9 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// streamChain updates a node's shadow model, the approximation of the global model that nodes train
-// from. It sends all differences between the node's version (req.Base) and the requested version
-// (req.Id), concatenated into one blob. The blob is empty if these differences are not available.
+// streamChain sends a node the differences that bring its shadow model up to date. The shadow model
+// is the approximation of the global model that nodes train from. The differences lead from the
+// node's version (req.Base) to the requested version (req.Id), and are concatenated into one blob.
+// The blob is empty if they are not available.
 func (c *Coordinator) streamChain(
 	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -42,8 +43,8 @@ func (c *Coordinator) streamChain(
 			next.Data, m = part.Data, &choirv1.BlobChunk{}
 			return send(next)
 		})
-		// A difference cannot be read. When the node receives this error, it downloads the whole
-		// model instead.
+		// Reading the blob with this model difference failed. When the node receives this error, it
+		// downloads the whole model instead.
 		if err != nil && ctx.Err() == nil {
 			return status.Errorf(codes.DataLoss, "read model difference %v: %v", d.Blob, err)
 		} else if err != nil {
@@ -69,9 +70,9 @@ func chainBetween(s *state.State, from, to state.Digest) (chain []state.Differen
 	return chain, bytes
 }
 
-// droppedShadows returns the blobs that a job stopped using when its state changed from was to now.
-// It covers only the approximate (shadow) model that nodes train from, and the differences with
-// which they update it.
+// droppedShadows compares a job's old state (was) with its new state (now), and returns the blobs
+// that the job no longer uses. It considers only two kinds of blob: the approximate (shadow) model
+// that nodes train from, and the differences that update that model.
 func droppedShadows(was, now *state.Job) []state.Digest {
 	if was.Shadow.Blob == now.Shadow.Blob {
 		return nil
@@ -81,8 +82,8 @@ func droppedShadows(was, now *state.Job) []state.Digest {
 		func(id state.Digest) bool { return slices.Contains(stay, id) })
 }
 
-// releasableJobs returns those of the given jobs whose models a node may delete. These jobs have
-// ended, and have no canary release that the node might still receive.
+// releasableJobs returns the jobs in the list whose models a node may delete. Such a job has ended,
+// and has no canary release that the node might still receive.
 func releasableJobs(s *state.State, jobs []string) (done []string) {
 	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
 		if s.Jobs[name].Ended() && !slices.ContainsFunc(canary.Running(s),

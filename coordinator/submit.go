@@ -29,8 +29,8 @@ func (c *Coordinator) checkMemory(spec *choirv1.JobSpec, file uint64) (int64, er
 	return bytes, nil
 }
 
-// SubmitJob commits a new job to the Raft log, after which the job starts automatically. If the
-// request contains an update, it submits new settings for an existing job instead.
+// SubmitJob commits a new job to the Raft log, after which the job starts automatically. If
+// req.Update is set, it submits new settings for an existing job instead.
 func (c operatorsService) SubmitJob(
 	ctx context.Context, req *choirv1.SubmitJobRequest,
 ) (*choirv1.SubmitJobReply, error) {
@@ -44,8 +44,8 @@ func (c operatorsService) SubmitJob(
 	return c.submit(ctx, req, func() error { return c.rounds.StartFromRelease(ctx, req.Spec) })
 }
 
-// submit validates and commits a job. The callback start sets the job's initial model, if it has
-// one.
+// submit validates and commits a job. The `start` callback sets the job's initial model, if the job
+// has one.
 func (c *Coordinator) submit(
 	ctx context.Context, req *choirv1.SubmitJobRequest, start func() error,
 ) (*choirv1.SubmitJobReply, error) {
@@ -116,9 +116,9 @@ func (c *Coordinator) checkJob(
 	return needs, nil
 }
 
-// completeSubmission fills in the fields of a SubmitJob command from which state.Apply derives the
-// job terms, such as the privacy costs. If the command is too large for a Raft log entry, it moves
-// the schema into a blob.
+// completeSubmission fills in the remaining fields of a SubmitJob command, such as the privacy
+// costs. The job terms are later derived from these fields (in state.Apply). If the command is too
+// large for a Raft log entry, the schema is moved into a blob.
 func (c *Coordinator) completeSubmission(
 	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
 ) (err error) {

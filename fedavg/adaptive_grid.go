@@ -13,10 +13,10 @@ import (
 // to the magnitude of the updates.
 const CodecAdaptive = "adaptive"
 
-// At returns the algorithm to use in one round of a job with the adaptive codec, which changes the
-// quantisation grids in every round. The slice holds the round's grid spacings (step sizes), one
-// for each vector of an update. It is empty in the first round. The returned algorithm uses these
-// step sizes for its shapes, its grids and its Combine method. Validate untrusted step sizes with
+// At returns a copy of the algorithm for one round of a job with the adaptive codec. That codec
+// changes the spacing of the quantisation grids (the step sizes) in every round. `steps` holds the
+// round's step size for each vector of an update, and is empty in the first round. The copy uses
+// them for its shapes, its grids and its Combine method. Validate untrusted step sizes with
 // CheckSteps first.
 func (a *Algorithm) At(steps []int32) *Algorithm {
 	if !a.usesAdaptiveSteps() {
@@ -57,8 +57,9 @@ func (a *Algorithm) GridOf(i int) codec.Grid {
 func gridAt(step int32) codec.Grid { return codec.Grid{Range: intcodec.StepSize(step) * MaxQ} }
 
 // stepOf returns the quantisation step size of an update's i-th vector, as an exponent (see
-// intcodec.StepSize). If updates are clipped, all vectors use the step size of the first vector,
-// the delta. The reason is that one norm limit, measured in grid units, applies to all of them.
+// intcodec.StepSize). If updates are clipped, all vectors share one norm limit, which is measured
+// in quantisation steps. They must then share one step size too, so they all use that of the first
+// vector.
 func (a *Algorithm) stepOf(i int) int32 {
 	if a.Clip > 0 {
 		i = 0
@@ -70,9 +71,9 @@ func (a *Algorithm) stepOf(i int) int32 {
 }
 
 // maxStep returns the largest quantisation step size that the adaptive codec may choose, as an
-// exponent (see intcodec.StepSize). Rounding can increase the square of each coordinate by step²/4.
-// If updates are clipped, the step size is limited so that the total increase stays below a
-// sixteenth of the squared clip norm.
+// exponent (see intcodec.StepSize). Rounding can increase an update's squared norm by step²/4 per
+// coordinate. If updates are clipped, the result keeps this increase within a sixteenth of the
+// squared clip norm.
 func (a *Algorithm) maxStep() int32 {
 	if a.Clip == 0 {
 		return intcodec.CoarsestStep

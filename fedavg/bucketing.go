@@ -9,11 +9,12 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Bucketing groups the vectors into small random buckets and passes the mean of each bucket to
-// another rule. The means vary less than the vectors of nodes with non-IID data, so the rule is
-// less likely to mistake honest nodes for Byzantine ones (Karimireddy et al. 2022,
-// "Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing", Algorithm 1). Means are
-// rounded to the grid, half to even. Weights are ignored.
+// Bucketing is a robust aggregation rule that groups the nodes' vectors into small random buckets,
+// and passes the mean of each bucket to another rule. With non-IID data, these means vary less than
+// the individual vectors. The other rule is therefore less likely to mistake honest nodes for
+// Byzantine ones (Karimireddy et al. 2022, "Byzantine-Robust Learning on Heterogeneous Datasets via
+// Bucketing", Algorithm 1). The means are unweighted, and are rounded to the quantisation grid with
+// ties to even.
 type Bucketing struct {
 	Rule Rule
 	F    int // number of Byzantine nodes to tolerate; 0 if unspecified

@@ -20,7 +20,8 @@ func (FedDyn) Needs() Needs { return Needs{Uniform: true, Memory: 1, State: 1} }
 // Local implements Strategy.
 func (f FedDyn) Local(l *Local) error {
 	g, alpha := l.Memory[0], float32(f.Alpha)
-	l.Config.Adjust = func(at int, params, grad []float32) { // ∇L − g + α(θ − θ_global)
+	// the regularised gradient is ∇L − g + α(θ − θ_global)
+	l.Config.Adjust = func(at int, params, grad []float32) {
 		kernel.Axpy(grad, -1, g[at:][:len(grad)])
 		kernel.Axpy(grad, alpha, params)
 		kernel.Axpy(grad, -alpha, l.Global[at:][:len(grad)])
@@ -30,7 +31,7 @@ func (f FedDyn) Local(l *Local) error {
 		return err
 	}
 	for _, r := range l.Touched() {
-		for i := r.From; i < r.To; i++ { // g ← g − α(θ − θ_global)
+		for i := r.From; i < r.To; i++ { // update the node's state: g ← g − α(θ − θ_global)
 			g[i] -= alpha * (l.Params[i] - l.Global[i])
 		}
 	}
@@ -40,7 +41,8 @@ func (f FedDyn) Local(l *Local) error {
 // Server implements Strategy.
 func (f FedDyn) Server(r *Round) error {
 	h, share := r.State[0], r.Share()
-	for i, d := range r.Delta() { // h ← h − α·|S|/N·Δ, θ ← θ + Δ − h/α
+	// update the server's state and the model: h ← h − α·|S|/N·Δ, θ ← θ + Δ − h/α
+	for i, d := range r.Delta() {
 		now := float64(h[i]) - float64(f.Alpha*share*d)
 		h[i] = float32(now)
 		r.Next[i] = float32(float64(r.Global[i]) + d - now/f.Alpha)

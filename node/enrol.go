@@ -51,8 +51,8 @@ func AwaitEnrolment(ctx context.Context, cfg Config, deps Deps, token *seal.Toke
 	})
 }
 
-// enrol implements Enrol and AwaitEnrolment. If the waiting function is not nil, it is called with
-// the reason before each retry; see membership.Deps.Waiting.
+// enrol implements Enrol and AwaitEnrolment. The optional `waiting` callback is called before each
+// retry, with the reason for the retry. See membership.Deps.Waiting.
 func enrol(
 	ctx context.Context, cfg Config, deps Deps, token *seal.Token, waiting func(why error) error,
 ) error {

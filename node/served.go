@@ -6,9 +6,9 @@ import (
 	"choir.example/node/internal/releases"
 )
 
-// SavedSchemas reads the releases that are saved in a stopped node's directory, and returns the
-// schemas of those that the node will serve when it starts. It is meant for the callback of
-// Tables.SetServed when the node is not running.
+// SavedSchemas returns the schemas of the releases that a stopped node will serve when it starts.
+// It reads the releases from the node's directory. Use it to supply Tables.SetServed with schemas
+// while the node is not running.
 func SavedSchemas(cfg Config) []*schemas.Schema {
 	if cfg.HTTP == "" && !cfg.InProcess {
 		return nil

@@ -51,7 +51,7 @@ type Status struct {
 	// Cuts has a message for each configured limit that makes the node skip some of its rows. The
 	// message names the setting that imposes the limit.
 	Cuts []string `json:"cuts,omitempty"`
-	// Texts reports how far the text encoders have got with the stored texts. It also reports the
+	// Texts reports the progress of converting the stored texts to vectors. It also reports the
 	// rows that store only hashes of their text. It is never sent to the coordinators.
 	Texts []embedding.Status `json:"texts,omitempty"`
 	// Encoders lists the pretrained text encoders that the node has or is downloading.

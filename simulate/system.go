@@ -149,8 +149,9 @@ func (s *systemRun) submit(ctx context.Context, spec *choirv1.JobSpec) error {
 // restoreOpenRound is called when a run is resumed. It reads the audit log to find the updates that
 // the coordinators had already accepted in the interrupted round, and marks those updates as done.
 //
-// No node will compute these updates again, so the Byzantine nodes' attack has to use saved copies.
-// restoreOpenRound returns an error if a required copy was lost, for example in a power cut.
+// A simulated Byzantine attack may need these updates as input. No node will compute them again, so
+// the attack uses saved copies. restoreOpenRound returns an error if such a copy was lost, for
+// example in a power cut.
 func (s *systemRun) restoreOpenRound(ctx context.Context) error {
 	records, err := s.records(ctx)
 	if err != nil {

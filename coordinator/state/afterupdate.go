@@ -11,19 +11,20 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// This file handles a recurring job whose settings were updated, so that it may no longer be
-// compatible with the release that nodes serve. The mismatch lasts until the job publishes a new
-// release, and a rollback can bring it back.
+// This file handles a recurring job after a job update. The new settings may be incompatible with
+// the release that nodes serve. This mismatch lasts until the job publishes a new release, and
+// returns if that release is rolled back.
 //
-// During that time, a run starts from a copy of the release that the leader has converted to the
-// new settings. If no conversion is possible, the run starts from scratch. In both cases, the new
-// model is released only if it outperforms the served release or cannot be compared with it.
+// While there is a mismatch, the leader converts a copy of the served release to the new settings,
+// and each run starts from that copy. If no conversion is possible, the run starts from scratch. In
+// both cases, the new model is released only if it outperforms the served release or cannot be
+// compared with it.
 
 // Updated describes the last change to a recurring job's settings that has taken effect.
 type Updated struct {
-	Over uint64 `json:",omitempty"` // version of the release served at the time of the update
-	// NeedsPlan is true if the job's next run must be given a plan (see review.Plan), even if it
-	// would otherwise have none.
+	Over uint64 `json:",omitempty"` // version of the release that was served when the job was updated
+	// NeedsPlan is true if the job's next run needs a non-empty run plan (review.Plan) because the
+	// job was updated.
 	NeedsPlan bool `json:",omitempty"`
 }
 
@@ -47,9 +48,9 @@ func (j *Job) hadOtherSchema(version uint64) bool {
 	return false
 }
 
-// dropModel discards the job's model and statistics. It is called when a job update has made them
-// unusable for further training. If the updated specification still names a starting model, only
-// the statistics and the best round are discarded.
+// dropModel discards the job's model, column statistics and record of its best round. It is called
+// when a job update has made them unusable for further training. The model is kept if the updated
+// specification still names a starting model.
 func (j *Job) dropModel(spec *choirv1.JobSpec) {
 	j.Statistics, j.Best = Digest{}, Best{}
 	if len(spec.StartModel) == 0 {
@@ -57,17 +58,17 @@ func (j *Job) dropModel(spec *choirv1.JobSpec) {
 	}
 }
 
-// mayLeaveBaseline applies to a job that cannot start training from the served release r. It
-// reports whether a job update explains the mismatch, in which case the job may train anyway. This
-// is true if the job was updated, and r is either the job's own release or the one that was served
-// at the time of the update.
+// mayLeaveBaseline reports whether a job may train even though it cannot start from the served
+// release r. This is allowed only if a job update explains the mismatch. The job must have been
+// updated, and r must be either the job's own release or the release that was served when the job
+// was updated.
 func (j *Job) mayLeaveBaseline(r Release) bool {
 	return j.Updated != nil && (r.Job == j.Name || r.Version == j.Updated.Over)
 }
 
-// replaceIncomparable handles a job update after which the job's models cannot be compared with the
-// served release. It marks that release as one that the job may replace without outperforming it.
-// The operator was warned of this when updating the job.
+// replaceIncomparable handles a job update that makes the job's new models incomparable with the
+// served release. It allows the job to replace that release without outperforming it. The operator
+// was warned of this when updating the job.
 func (s *State) replaceIncomparable(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) {
 	r, ok := s.Baseline(spec)
 	if !ok || j.Updated == nil || r.Version != j.Updated.Over || r.Version == j.Replaces ||
@@ -97,10 +98,10 @@ func (j *Job) startsWithoutBaseline(b *choirv1.Baseline) bool {
 	return j.Updated != nil && (len(b.GetStart()) == 0 || b.Version == j.Replaces)
 }
 
-// PrefersAnew applies to a job that cannot start from the served release. It reports whether the
-// job should then train from scratch rather than continue from its own last model. It is false for
-// a private job, because such a job has short runs, and collecting new statistics would spend
-// privacy budget.
+// PrefersAnew reports whether a job that cannot start from the served release should train from
+// scratch. If it is false, the job continues from its own last model. It is always false for a
+// private job: such a job has short runs, and training from scratch would spend privacy budget on
+// new column statistics.
 func (j *Job) PrefersAnew() bool { return j.MayRenew() && !j.Declared().Privacy.Protects() }
 
 // planUpdated adjusts a run's plan for an updated job. It returns the reason if the job must be put
@@ -126,9 +127,9 @@ func (j *Job) planUpdated(
 	return nil
 }
 
-// startWithoutBaseline starts a run of an updated job that cannot start from the served release; it
-// is called instead of chooseStart. The run continues from the job's own last model, if there is
-// one. The result is the action to record in the audit log.
+// startWithoutBaseline starts a run of an updated job that cannot start from the served release.
+// The run continues from the job's own last model, if there is one. It returns the action to record
+// in the audit log. Other runs are started by chooseStart.
 func (j *Job) startWithoutBaseline() string {
 	j.Served, j.From, j.Onward = Digest{}, Digest{}, 0
 	if j.Model.IsZero() {
@@ -137,8 +138,9 @@ func (j *Job) startWithoutBaseline() string {
 	return actionRetrainUnreleased
 }
 
-// carriesOver reports whether an updated job starts from a copy of its release r that was converted
-// to the new settings. For example, the copy may recommend more items or use a different threshold.
+// carriesOver reports whether an updated job starts from a converted copy of its release r. The
+// conversion applies the job's new settings, such as a different threshold or a larger number of
+// recommended items.
 func (j *Job) carriesOver(r Release, b *choirv1.Baseline) bool {
 	return j.Updated != nil && j.Onward == 0 && len(b.Start) > 0 &&
 		!bytes.Equal(b.Start, r.Variants[0].Blob[:])

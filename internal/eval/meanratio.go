@@ -39,8 +39,8 @@ func MeanRatio(stats *schemas.Statistics, outputs, y []float32) (ratio float64, 
 	return predicted / labels, labels > 0 && !math.IsNaN(predicted)
 }
 
-// MeanRatioOfRows is like MeanRatio, but first calls predict on the rows. predict must write width
-// outputs per row.
+// MeanRatioOfRows is like MeanRatio, but computes the predictions for the rows itself. It calls the
+// `predict` function, which must write `width` outputs for each row.
 func MeanRatioOfRows(
 	predict func(x, outputs []float32), width int, stats *schemas.Statistics, rows []schemas.Row,
 ) (ratio float64, ok bool) {

@@ -12,11 +12,12 @@ import (
 	"choir.example/model"
 )
 
-// settingsFor completes the settings of a job that leaves architecture, local and strategy unset.
-// It keeps everything that the job does set, such as privacy, quantiles or a robust rule, and
-// chooses compatible values for the rest. The result may require the newest protocol version.
+// settingsFor chooses defaults for a job that omits the `architecture`, `local` and `strategy`
+// settings. It keeps everything that the job does set, such as privacy, quantiles or a robust
+// aggregation rule, and chooses compatible values for the rest. The result may require the newest
+// protocol version.
 //
-// If s already has an architecture, the job inherited it from the release that it starts from. That
+// s may still have an architecture, inherited from the release that the job starts from. That
 // architecture is used only to choose the optimiser.
 func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
@@ -44,9 +45,9 @@ func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	return s
 }
 
-// architectureFor returns the schema's default architecture for the given privacy settings. Group
-// norm layers do not compute per-example gradients for their parameters, so they are frozen under
-// DP-SGD.
+// architectureFor returns the schema's default architecture for the given privacy settings. Under
+// DP-SGD, it freezes the group normalisation layers, because they cannot compute the per-example
+// gradients that DP-SGD needs.
 func architectureFor(schema *schemas.Schema, p fedavg.Privacy) model.Architecture {
 	a := model.DefaultArchitecture(schema)
 	if mechanism.Of(p).Part.Needs&capability.ExampleGradients != 0 &&
@@ -73,10 +74,10 @@ func WithOptimiser(s fedavg.Settings) fedavg.Settings {
 		s.Strategy.Name = "fedadam"
 	default:
 		// Use Adagrad on the coordinator. It divides each step by the magnitude of all past
-		// gradients, including their differential privacy noise. This has two benefits. First, the
-		// noise alone moves a parameter by only about ServerRate, whatever the epsilon and the
-		// numbers of rows and rounds. Second, steps become smaller after an overshoot. If gradients
-		// and noise are both small, Tau limits the effective learning rate to ServerRate/Tau = 8.
+		// gradients, including their differential privacy noise. As a result, noise alone moves a
+		// parameter by only about ServerRate, for any epsilon and any number of rows or rounds.
+		// Steps also become smaller after an overshoot. If gradients and noise are both small, the
+		// effective learning rate is capped at ServerRate/Tau = 8.
 		s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: .2, Tau: .025}
 	}
 	return s
@@ -120,10 +121,10 @@ func settingsForTable(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings
 		s.Architecture.Hidden = []int{}
 	}
 	if schema.Classes() > 2 && slices.ContainsFunc(schema.Columns, isBag) {
-		// This is multi-class classification of texts or sequences. A node has few rows per class,
-		// so it takes more steps: two epochs, with smaller batches. The clipping threshold is also
-		// higher, because the model scales up its text embeddings, which increases the gradient
-		// norm.
+		// The job classifies texts or sequences into more than two classes. A node has few rows per
+		// class, so give it more training steps by using two epochs and smaller batches. Also raise
+		// the clipping threshold, because the model scales up its text embeddings, which makes the
+		// gradients larger.
 		s.Local.Epochs, s.Local.Batch, s.Local.Clip = 2, 16, 10
 	}
 	return s

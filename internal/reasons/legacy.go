@@ -154,8 +154,8 @@ func withLegacyPhrase(sentence string, code Code) string {
 	return sentence + " (" + phrases[code] + ")"
 }
 
-// DecodeReply infers the code of a node's HTTP error that has no code. It returns "" if it does not
-// recognise the sentence.
+// DecodeReply infers a reason code from the text of a node's HTTP error, for replies that carry no
+// code. It returns "" if it does not recognise the text.
 func DecodeReply(sentence string) Code {
 	switch {
 	case legacyMatches(sentence, UnknownPath):

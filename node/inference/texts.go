@@ -11,9 +11,9 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// encoded returns rows in the form that the model reads. If the schema uses a text encoder, the
-// result is a copy in which texts are replaced by vectors; the original rows keep their texts for
-// feedback. cut is the number of texts that the encoder truncated.
+// encoded returns the rows in the form that the model reads. If the schema uses a text encoder, it
+// returns a copy in which texts are replaced by vectors. The original rows keep their texts, which
+// are needed for feedback. It also returns the number of texts that the encoder truncated (cut).
 func (r *release) encoded(rows []schemas.Row) (_ []schemas.Row, cut int, err error) {
 	if !vectors.NeedsEncoder(r.model.Schema) {
 		return rows, 0, nil

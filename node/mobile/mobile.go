@@ -62,9 +62,9 @@ type Node struct {
 	handler http.Handler
 	stop    context.CancelFunc
 	ended   chan struct{} // closed when Run has returned
-	err     error         // result of Run; valid once ended is closed
+	err     error         // result of Run; valid once the `ended` channel is closed
 
-	// mu guards the node field. Close takes the write lock, and all other methods take the read
+	// mu guards the `node` field. Close takes the write lock, and all other methods take the read
 	// lock.
 	mu   sync.RWMutex
 	node *node.Node // nil after Close, or if the Node was not created by Open

@@ -118,7 +118,7 @@ func (h *history) recordRelease(r *Released) {
 	}
 }
 
-// ReleaseDeleted records that the coordinators delete the files of a release.
+// ReleaseDeleted records the deletion of a release's files from the coordinators.
 type ReleaseDeleted struct {
 	Model   string
 	Version uint64

@@ -20,10 +20,10 @@ const (
 // JobUpdated records new terms for a recurring job, which take effect at its next run. It replaces
 // any earlier change that has not yet taken effect.
 //
-// If an officer approves the new terms, the job may normally continue under its current terms until
-// then. The exception is a change that forbids something that the current terms allow (see
-// JobTerms.NarrowedBy). Once such a change is approved, no round may open until it takes effect,
-// and it cannot be replaced or withdrawn.
+// Normally, the job may keep running under its current terms, even after an officer has approved
+// the new ones. That is not allowed if the new terms forbid something that the current terms allow
+// (see JobTerms.NarrowedBy). Once such a change is approved, no round may open until it takes
+// effect. The change can then no longer be replaced or withdrawn.
 type JobUpdated struct{ Terms JobTerms }
 
 // Kind returns KindJobUpdated.
@@ -138,9 +138,9 @@ type pendingUpdate struct {
 	// exceedsApproval is true if the officer's approval of the job does not extend to the new
 	// terms.
 	exceedsApproval bool
-	// binds is true if an officer's latest decision approves the new terms, and they forbid
-	// something that the current terms allow. No round may then open until the new terms take
-	// effect.
+	// binds is true if no round may open until the new job terms take effect. That is the case if
+	// an officer has approved the new terms in the latest decision, and the new terms forbid
+	// something that the current terms allow.
 	binds bool
 }
 
@@ -217,16 +217,17 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 	return nil
 }
 
-// update sets Account.Renews if the new terms of a private job allow its statistics round to run
-// again.
+// update applies a private job's new terms to the ledger. If the terms allow the job to repeat its
+// statistics round, it records this permission in Account.Renews.
 func (l *Ledger) update(r *JobUpdated) {
 	if a := l.Accounts[r.Terms.Job]; a != nil && r.Terms.Scope.Renews {
 		a.Renews = true
 	}
 }
 
-// settle updates the ledger when new terms of a private job take effect. Nodes draw fresh noise
-// when the settings change, so the next attempt spends privacy budget even if it repeats a round.
+// settle updates the privacy ledger when new terms of a private job take effect. Nodes draw fresh
+// noise after the settings change. The ledger therefore charges for the job's next attempt, even if
+// that attempt repeats an earlier round.
 func (l *Ledger) settle(r *UpdateSettled, inPlace bool) {
 	a := l.Accounts[r.Job]
 	if a == nil || r.Withdrawn {

@@ -22,8 +22,9 @@ type visitor interface {
 	length(n int) int
 	// failed reports whether decoding has failed. After a failure, all fields decode as empty.
 	failed() bool
-	// more reports whether an optional trailing field follows. When encoding, it returns its
-	// argument. When decoding, it reports whether any bytes remain.
+	// more reports whether an optional field follows at the end of a value. When encoding, the
+	// caller knows this, and `more` just returns its argument. When decoding, it reports whether
+	// any bytes remain.
 	more(has bool) bool
 	// fail makes decoding fail with the given reason. It is used to reject a non-canonical
 	// encoding. When encoding, it does nothing.

@@ -16,15 +16,15 @@ package dp
 // arithmetic.
 type Filter struct {
 	limit *Price
-	best  int // index of the default Rényi order, which has the largest ratio of limit to order
+	best  int // index of the default Rényi order: the α for which limit(α)/α is largest
 }
 
-// NewFilter returns the filter for a limit. The limit comes from Budget and must not be modified
-// afterwards.
+// NewFilter returns a Filter that enforces the given privacy limit. Create the limit with the
+// Budget function, and do not modify it afterwards.
 func NewFilter(limit *Price) Filter {
 	best, highest, of := 0, int64(0), int64(1)
 	for i := range limit {
-		// Find the Rényi order with the largest ratio of limit to order. The ratios are compared by
+		// Find the Rényi order α for which limit(α)/α is largest. The fractions are compared by
 		// cross-multiplying. To keep the products within int64, each limit is capped at 2^53, which
 		// corresponds to an epsilon of two million.
 		if room := min(max(limit[i], 0), 1<<53); room*of > highest*tenths(i) {
@@ -35,8 +35,9 @@ func NewFilter(limit *Price) Filter {
 }
 
 // order returns the index of the Rényi order at which an account's budget is checked. The argument
-// is the total privacy cost of the account's first job. The result is the order nearest to f.best
-// at which that cost is within the limit, or f.best if there is no such order.
+// is the total privacy cost of the account's first job. Among the orders at which that cost is
+// within the limit, it picks the one nearest to the default order (f.best). If there is none, it
+// picks the default order.
 func (f Filter) order(first *Price) int {
 	limit, best := f.limit, f.best
 	for distance := range Orders {

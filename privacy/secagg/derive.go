@@ -35,7 +35,8 @@ func sign(key ed25519.PrivateKey, purpose string, context [32]byte, body []byte)
 	return slices.Concat(body, ed25519.Sign(key, statement(purpose, context, body)))
 }
 
-// verify reports whether msg is a valid result of sign for the key, purpose and context.
+// verify reports whether msg ends with a valid signature for the given key, purpose and context. It
+// is the counterpart of the `sign` function.
 func verify(key ed25519.PublicKey, purpose string, context [32]byte, msg []byte) bool {
 	n := len(msg) - ed25519.SignatureSize
 	return n >= 0 && len(key) == ed25519.PublicKeySize &&

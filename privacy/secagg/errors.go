@@ -14,9 +14,10 @@ var (
 	// ErrBadSum is returned if a group's sum cannot be unmasked correctly, and secret shares from
 	// more members would not help.
 	ErrBadSum = errors.New("the group's sum is invalid")
-	// ErrWrapped is returned instead of ErrBadSum if a sum fails its checksum and individual inputs
-	// were allowed to exceed the bit width (see Section.Modular). The most likely cause is that the
-	// sum overflowed, which is no node's fault. However, a wrong mask has the same effect.
+	// ErrWrapped is returned instead of ErrBadSum if a sum fails its checksum and may have
+	// overflowed. Overflow is possible if a section lets individual inputs exceed its bit width
+	// (see Section.Modular). It is then the most likely cause, and is no node's fault. However, a
+	// wrong mask would fail the checksum in the same way.
 	ErrWrapped = errors.New("the masked sum overflowed")
 
 	errStep = errors.New("the secure aggregation step was requested out of order")

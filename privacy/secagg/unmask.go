@@ -28,19 +28,19 @@ func (t *Total) Read(section, offset int, dst []int64) {
 	s.unpack(dst, t.sections[section], offset)
 }
 
-// Unmask removes the masks from the sum of all survivors. The shares argument holds every sharer's
-// message from Node.Share. The answers argument holds the survivors' replies from Prepared.Unmask,
-// which must have passed CheckAnswer. Unmask modifies none of its arguments, so groups can be
-// unmasked in parallel.
+// Unmask removes the masks from the sum of all survivors. `shares` holds every sharer's message
+// from Node.Share. `answers` holds the survivors' replies from Prepared.Unmask, which must have
+// passed CheckAnswer. Unmask modifies none of its arguments, so groups can be unmasked in parallel.
 //
-// If a member revealed a wrong secret share, Unmask uses another member's share instead. If too few
-// valid shares remain, the error wraps ErrTooFew. This is detected cheaply, and a call with more
-// replies may succeed.
+// If a member revealed a wrong secret share, Unmask uses another member's share instead. The
+// returned faults identify the members that violated the protocol, whether or not there is an
+// error. The possible errors include:
 //
-// The error wraps ErrBadSum if a member distributed invalid shares, a mask was wrong, or the sum
-// overflowed. For the last two causes, it is ErrWrapped instead if the layout has a Modular
-// section. The returned faults identify the members that violated the protocol, whether or not
-// there is an error.
+//   - ErrTooFew: too few valid shares remain. Unmask detects this cheaply, and a call with more
+//     replies may succeed.
+//   - ErrBadSum: a member distributed invalid shares, a mask was wrong, or the sum overflowed.
+//   - ErrWrapped: a mask was wrong or the sum overflowed, in a layout with a Modular section. It
+//     replaces ErrBadSum in that case.
 func (v *View) Unmask(
 	ctx context.Context, sum *Sum, shares, answers Messages,
 ) (*Total, []Fault, error) {
@@ -74,8 +74,8 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 	return v.group.checkQuorum("unmask replies", answers.Senders(), sum.members)
 }
 
-// remove unmasks a copy of the sum and verifies its checksum. The masks argument must hold the
-// opposites of the masks that are still in the sum, so that applying them cancels those masks.
+// remove unmasks a copy of the sum and verifies its checksum. It applies the given masks, which
+// must be the opposites of the masks that are still in the sum.
 func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, error) {
 	data := make([]byte, len(sum.data))
 	m, checker, buffer := newMasker(masks), v.newChecker(), make([]int64, chunkLength)
@@ -114,9 +114,9 @@ type recovery struct {
 	shares, answers Messages
 
 	wrongShares, wrongDealers Set
-	// holders is the set of members whose shares were used to reconstruct the previous seed. Their
-	// Lagrange coefficients are cached in factors, because the next seed usually uses the same
-	// members.
+	// holders is the set of members whose shares were used to reconstruct the previous seed. The
+	// next seed usually uses the same members, so the `factors` field caches their Lagrange
+	// coefficients.
 	holders Set
 	factors []scalar
 }

@@ -29,9 +29,9 @@ func Baseline(
 	return trainBaseline(ctx, spec, schema, nil, datasets.Parts{Train: rows}, name)
 }
 
-// trainBaseline trains the job's model on the given rows without a federation. If the statistics
-// argument is nil, it computes column statistics from the training rows. Demos run fewer rounds
-// than a normal job, so it makes at most one pass over the rows for each of the job's rounds.
+// trainBaseline trains the job's model on the given rows without a federation. If `statistics` is
+// nil, it computes column statistics from the training rows. The number of passes over the rows is
+// capped at the job's number of rounds, because demos run fewer rounds than a normal job.
 func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema,
 	statistics *schemas.Statistics, rows datasets.Parts, name string) (_ *model.Model, err error) {
 	defer func() {
@@ -69,9 +69,9 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	return m, nil
 }
 
-// Compared holds a model's metrics on the rows of all nodes. Held is measured on the test rows, and
-// appears in the report's final table. Validation is measured on the validation rows, like the
-// metrics that each round reports.
+// Compared holds a model's metrics on the rows of all nodes. The Held field has the metrics on the
+// test rows, for the report's final table. The Validation field has the metrics on the validation
+// rows, which are comparable with those of each round.
 type Compared struct {
 	Held       Score
 	Validation Validated
@@ -93,9 +93,9 @@ func (d *Description) baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Training, err error) {
 	all := poolRows(parts)
-	// If each local model is evaluated only on its own node's rows, all models share these column
-	// statistics, so that their results can be combined. Otherwise this stays nil, and each model
-	// computes its own.
+	// By default, this variable stays nil and each model computes its own column statistics. The
+	// exception is a demo that evaluates each local model only on its own node's rows. All models
+	// then share the same statistics, so that their results can be combined.
 	var statistics *schemas.Statistics
 	if d.localTestOnly {
 		if statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, all.Train)); err != nil {

@@ -110,8 +110,8 @@ func (k *Collector) Recount(records []audit.Record) Tally {
 	return t
 }
 
-// readRecords groups the audit records by attempt. It stores each record in the attemptRecords that
-// the callback (at) returns for the record's attempt.
+// readRecords groups the audit records by attempt. For each record, it calls the `at` callback to
+// get the attempt's attemptRecords, and stores the record there.
 func readRecords(records []audit.Record, at func(attemptKey) *attemptRecords) {
 	// Track each job's latest run plan and the number of changes to its spec so far, keyed by job
 	// name.

@@ -12,8 +12,8 @@ import (
 var importStatement = regexp.MustCompile(
 	`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+(\S+)[ \t]+)?import[ \t]*(\([^)]*\)|[^\n;]+)`)
 
-// comment matches a Python comment. It also matches a # inside a string, which is harmless because
-// ordinary code has no import statement later on such a line.
+// comment matches a Python comment. It also matches from a # inside a string to the end of the
+// line. That is harmless, because such a line rarely continues with an import statement.
 var comment = regexp.MustCompile(`#.*`)
 
 // addImports adds the modules imported by the Python file at path, which is under root.

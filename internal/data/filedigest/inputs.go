@@ -25,13 +25,12 @@ const (
 	OwnData = "own.data"
 )
 
-// Settings flattens an experiment into a map from dotted keys to values. It replaces the path of
-// each input file by the string that the callback returns for it. Some inputs, such as a text
-// encoder, have a digest but no path in the experiment. For those, the callback receives an empty
-// path.
+// Settings flattens an experiment into a map from dotted keys to values. For each input file, it
+// calls the `name` callback and stores the result in place of the file's path. Some inputs, such as
+// a text encoder, have no path in the experiment. For those, the callback receives an empty path.
 //
-// The result omits trainer.files, the location through which a trainer exchanges models. If the map
-// of digests is not empty, the result also omits trainer.dir.
+// The result omits the setting trainer.files, which says where a trainer exchanges models. If any
+// digests are given, the result also omits trainer.dir.
 func Settings(
 	experiment any, digests map[string]string, name func(key, path string) string,
 ) (map[string]string, error) {
@@ -91,7 +90,8 @@ func flatten(key string, v any, into map[string]string) {
 	}
 }
 
-// Paths returns the paths of an experiment's inputs, by key.
+// Paths returns the paths of an experiment's input files, keyed by the name of the setting, such as
+// data.path.
 func Paths(experiment any, digests map[string]string) map[string]string {
 	paths := map[string]string{}
 	// If the experiment cannot be encoded, return no paths.

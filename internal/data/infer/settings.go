@@ -12,8 +12,9 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// An import reads a file in one pass, so it rejects ambiguous numbers and dates. A draft has seen
-// all values, and can often infer the format from the unambiguous ones.
+// An import reads a file in one pass, so it must reject numbers and dates whose format is
+// ambiguous. Drafting a schema is different, because all values are read first. The unambiguous
+// values then often reveal the format.
 
 // dateOrders counts the dates that are unambiguously day-first or month-first.
 type dateOrders struct{ dayFirst, monthFirst int }

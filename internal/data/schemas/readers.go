@@ -20,7 +20,7 @@ func Places(s *Schema) []int { return s.places() }
 func CheckRow(s *Schema, r Row) error { return s.Check(r) }
 
 // SetParts parses a time and writes the columns derived from it (hour, weekday, month) to a row.
-// places is the result of [Places].
+// The `places` argument holds the column offsets that [Places] returns.
 func SetParts(s *Schema, r Row, places []int, text string, zones Zones) error {
 	return s.setParts(r, places, text, zones)
 }
@@ -34,14 +34,16 @@ func Gathered(c *Column) bool { return c.gathered() }
 // Length returns the number of values that a column occupies in a row.
 func Length(c *Column) int { return c.values() }
 
-// FromText parses a field of a file and writes the column's values to into.
+// FromText parses one field of a file as column c, and stores the resulting values in the slice
+// `into`.
 func FromText(c *Column, text string, into []float64) error { return c.read(text, into) }
 
-// FromJSON converts a decoded JSON value and writes the column's values to into.
+// FromJSON converts a decoded JSON value for column c, and stores the resulting values in the slice
+// `into`.
 func FromJSON(c *Column, v any, into []float64) error { return c.fromInput(v, into) }
 
-// FromInput converts a decoded JSON value for column k as [Schema.ReadInputs] does, and writes the
-// column's values to into.
+// FromInput converts a decoded JSON value for column k, and stores the resulting values in the
+// slice `into`. It follows the same rules as [Schema.ReadInputs].
 func FromInput(s *Schema, k int, v any, into []float64, unseen Unseen) error {
 	c := &s.Columns[k]
 	values, err := s.numbered(c, &Values{Mixed: []any{v}}, unseen)

@@ -7,14 +7,16 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// The embeddings from an encoder share a large common component, which carries no information about
-// the label but uses up the clipping norm of DP-SGD. A private job therefore subtracts their noisy
-// mean and rescales the result to the original length. Only bounded statistics include sums of
-// embeddings, because an exact sum over few rows reveals the texts. Other jobs leave these sums at
-// zero and use the embeddings unchanged.
+// The embeddings from an encoder share a large common component. It carries no information about
+// the label, but it uses up the clipping norm of DP-SGD. A private job therefore subtracts the
+// (noisy) mean from each embedding, and rescales the result to the original length.
+//
+// Only private jobs collect the sums that this mean needs, because an exact sum over few rows would
+// reveal the texts. Other jobs leave these sums at zero and use the embeddings unchanged.
 
-// collectVectors adds the count and the sum of the embeddings of each encoded text column to sums,
-// which has the layout of Collect.
+// collectVectors adds the rows' text embeddings to the statistics in `sums`. For each text column
+// with an encoder, it adds the number of embeddings and their sum. The slice has the same layout as
+// the result of Collect.
 func (s *Schema) collectVectors(sums []int64, rows []Row) {
 	s.eachStat(func(c *Column, at int) {
 		if c.Dim == 0 {
@@ -38,8 +40,8 @@ func (s *Schema) collectVectors(sums []int64, rows []Row) {
 // nearestCentre converts the noisy sum of a column's embeddings to the fixed-point units of
 // Statistics, and stores it in sums[1:]. The count in sums[0] must already be set.
 //
-// A mean of unit vectors cannot be longer than 1. A longer mean is therefore mostly noise, and is
-// shrunk by dividing it by its squared length.
+// The embeddings are unit vectors, so their true mean has a length of at most 1. If the noisy mean
+// is longer, it is mostly noise. The result is then divided by the square of that length.
 func nearestCentre(sums, noised []int64) {
 	all, squares := float64(sums[0])*boundedGrid, 0.
 	for _, v := range noised {

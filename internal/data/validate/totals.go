@@ -23,9 +23,9 @@ type Totals struct {
 	last    int // row number of the table's last row; 0 if unknown
 	values  []float64
 
-	opening error // error to return for the first row, if that row is a total
-	// first holds the table's first row if it might be the total of the rows below. End decides
-	// that once all rows have been summed.
+	opening error // error that reports the first row as a total; nil if there is none
+	// first holds the table's first row if it might be the total of the rows below. The End method
+	// checks it once all rows have been summed.
 	first []string
 	// wordIsCommon is true if an ordinary row contained a word such as Total. Such words then no
 	// longer count as evidence of a total.
@@ -38,7 +38,7 @@ type Totals struct {
 
 // columnSums holds the running statistics of one column.
 type columnSums struct {
-	sum, size, largest float64 // size and largest are the sum and maximum of absolute values
+	sum, size, largest float64 // sum, sum of absolute values, and largest absolute value
 	n                  int     // count of non-zero numbers
 	filled, digits     int     // counts of non-empty cells and of cells that start with a digit
 	words              int     // count of non-numeric cells
@@ -47,8 +47,8 @@ type columnSums struct {
 // The score that a row needs to count as a total, and the score that each clue adds.
 const (
 	minEvidence = 7
-	// wordEvidence is added if a cell holds nothing but a word such as Total. If the cell has other
-	// words too, as in "Colgate Total", only gapEvidence is added.
+	// wordEvidence is added to a row's score if a cell holds only a word such as "Total". If the
+	// cell has other words too, as in "Colgate Total", the smaller gapEvidence is added instead.
 	wordEvidence = 5
 	// gapEvidence is added if the row lacks a value that all other rows have, or has text in a
 	// column of numbers.
@@ -56,13 +56,14 @@ const (
 	positionEvidence = 1.5
 )
 
-// NewTotals returns a detector for a table with the given column names. The other arguments are:
+// NewTotals returns a detector of total rows for a table with the given column names. The other
+// arguments are:
 //
-//   - comma: whether numbers use a decimal comma.
+//   - comma: true if numbers use a decimal comma.
 //   - ahead: the table's first non-blank rows.
-//   - whole: whether those are all of its rows.
-//   - eager: whether the first row counts as a total as soon as it exceeds the sum of many
-//     following rows. Otherwise End checks it against the sum of all rows.
+//   - whole: true if `ahead` holds all rows of the table.
+//   - eager: true to treat the first row as a total as soon as it exceeds the sum of many following
+//     rows. If false, the End method compares it with the sum of all rows.
 func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) *Totals {
 	fresh := func() *Totals {
 		return &Totals{names: names, comma: comma, columns: make([]columnSums, len(names)),
@@ -77,13 +78,14 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	}
 	rest.last = max(0, t.last-1)
 	for _, row := range ahead[1:] {
-		// An error only means that the row is a total, which Row then leaves out of the sums.
+		// Ignore the error. It only means that this row is a total, and rest.Row has left it out of
+		// the sums.
 		_ = rest.Row(row)
 	}
 	rest.read(ahead[0])
 	if whole {
-		// In a table of just two equal rows, each row is the sum of the other. Treat the first row
-		// as the total only if it has a word such as Total.
+		// In a table of just two equal rows, either row looks like the total of the other. In so
+		// small a table, check the first row only if it has a word such as "Total".
 		if rest.rows > 1 || hasTotalWord(ahead[0]) {
 			t.opening = rest.check(ahead[0], true, "below")
 		}
@@ -217,13 +219,13 @@ func (t *Totals) add(fields []string) {
 	}
 }
 
-// check returns an error if the row that was parsed into t.values is a total. Set edge to true for
-// the table's first or last row. The last argument is "above" or "below": the position of the
-// summed rows, for use in the error message.
+// check returns an error if the current row (t.values) is a total. Set `edge` to true for the
+// table's first or last row. `where` is used in the error message, and says whether the summed rows
+// are "above" or "below" this row.
 func (t *Totals) check(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
-	// tried counts the columns that were compared with their sums, and agree counts those that
-	// matched.
+	// These count the columns that were compared with their sums (tried), and those that matched
+	// (agree).
 	tried, agree := 0, 0
 	for k := range t.columns {
 		c, x := &t.columns[k], t.values[k]
@@ -259,8 +261,9 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 		wordEvidence*float64(oneIf(alone)) + gapEvidence*float64(oneIf(gap || word && !alone)) +
 		positionEvidence*float64(oneIf(edge))
 	switch {
-	// With few rows, sums match by chance (1 + 1 = 2). In that case also require a word like Total,
-	// or a cell that is unusually empty or non-numeric (see the gap method).
+	// With few rows, a value can equal the sum by chance (1 + 1 = 2). A small table therefore needs
+	// a second clue: a word such as "Total", or a cell that is unexpectedly empty or non-numeric
+	// (see Totals.gap).
 	case best >= 0 && evidence >= minEvidence &&
 		(word || gap && (edge || t.rows > 1) || t.rows > minDistinct):
 		return totalError(t.names[best], "is the sum of the rows "+where)
@@ -270,8 +273,9 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 	return nil
 }
 
-// evidence scores how strongly a cell matches the column's sum. For a subtotal, base is the sum at
-// the previous total, and is subtracted first. The score is 0 if the cell does not match.
+// evidence scores how strongly a cell matches the column's sum. The score is 0 if the cell does not
+// match. To test for a subtotal, set `base` to the column's sum at the previous row of totals. Only
+// the rows after that one are then summed.
 func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	x, decimals, _ := parseLenient(text, comma)
 	sum, unit := c.sum-base, math.Pow10(-decimals)
@@ -287,12 +291,12 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 {
 		return 0
 	}
-	// A match is stronger evidence the more rows were summed. Count fewer rows if positive and
-	// negative values cancel out.
+	// The more rows were summed, the less likely a match is to be chance. Reduce the row count if
+	// positive and negative values cancel out.
 	rows := max(1, math.Abs(sum)/c.size*float64(c.n))
 	digits := math.Log10(math.Abs(x) / (2 * room))
-	// If one value dominates the sum, the cell may just repeat that value. So count only the
-	// matching digits that the other values contribute.
+	// If one value dominates the sum, a cell that merely repeats that value matches the sum's
+	// leading digits. So count only the digits that depend on the other values.
 	if c.n > 1 {
 		digits = min(digits, math.Log10((c.size-c.largest)/room))
 	}
@@ -310,9 +314,9 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	return max(.5, digits+2*math.Log10(rows))
 }
 
-// exceeded returns the index of a column whose value in the current row (t.values) is at least the
-// sum of all other rows. Only columns with 50 or more non-zero numbers are considered. It returns
-// -1 if there is no such column.
+// exceeded looks for a column in which the current row's value (t.values) is at least the sum of
+// all other rows. It returns the column's index, or -1 if there is none. It ignores columns with
+// fewer than 50 non-zero numbers.
 func (t *Totals) exceeded() int {
 	for k, c := range t.columns {
 		if c.n >= 50 && math.Abs(t.values[k]) >= c.size {
@@ -338,9 +342,10 @@ func (t *Totals) gap(fields []string) bool {
 	return false
 }
 
-// zeros reports whether the current row (t.values) looks like a total of 0. Such rows come from a
-// day without data, or from formulas that were never calculated. The row must have no non-zero
-// number. If there are other rows, at least one of them must have a non-zero number.
+// zeros reports whether the current row (t.values) looks like a row of totals that are all 0. Such
+// rows come from a day without data, or from formulas that were never calculated. All numbers in
+// the row must be zero. If the table has other rows, they must contain at least one non-zero
+// number.
 func (t *Totals) zeros() bool {
 	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 }) &&
 		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c columnSums) bool { return c.n > 0 }))
@@ -350,8 +355,8 @@ func totalError(column, what string) error {
 	return usererr.WithKind(fmt.Errorf("%v: column %.60s %s", ErrTotals, column, what), ErrTotals)
 }
 
-// totalWords lists words for "total" in many languages. They only supplement the evidence from
-// sums, which matters in files with few rows.
+// totalWords lists words for "total" in many languages. Totals are mainly detected by their sums.
+// These words add evidence, which helps in files with few rows.
 var totalWords = strings.Fields(`total totals totale totales totaal totalt totaux totali subtotal
 	sum summe summa suma soma somme gesamt gesamtsumme gesamtergebnis insgesamt zwischensumme razem
 	celkem összesen yhteensä toplam jumlah tổng итого всего разом σύνολο 合计 总计 小计 合計

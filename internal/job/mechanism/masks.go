@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// Values of Privacy.Updates, Privacy.Cipher and Privacy.Noise. The first of each pair is the
-// default.
+// These constants are the values of three settings, one setting per line: Privacy.Updates,
+// Privacy.Cipher and Privacy.Noise. The first value on each line is the default.
 const (
 	Plain, Masked         = "plain", "masked"
 	AES, ChaCha20         = "aes", "chacha20"
@@ -81,9 +81,9 @@ func MasksOf(p Privacy) Masks {
 // LeastSum returns the minimum number of updates that a sum must contain before it may be unmasked.
 func (m Masks) LeastSum() int { return m.HideAmong + m.Colluders }
 
-// Part describes masked or unmasked updates for capability.Check, which detects incompatible job
-// settings. It lists what this kind of update requires from the rest of the job, and what it makes
-// possible.
+// Part describes whether updates are masked, in the form that capability.Check uses to detect
+// incompatible job settings. The result lists what that choice requires from the rest of the job,
+// and which features it makes possible.
 func (m Masks) Part() capability.Part {
 	if !m.On {
 		return capability.Part{Role: capability.Encoding, Key: "compression", Name: "the unmasked " +

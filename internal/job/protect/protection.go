@@ -20,9 +20,9 @@ type Protection interface {
 	// Check returns an error unless the settings have been completed by Plan and are compatible
 	// with the schema. schema may be nil.
 	Check(schema *schemas.Schema) error
-	// Costs returns three amounts of privacy budget. A node spends entry once per job, and round in
-	// each training round. The job's limit on the total is budget. All three are nil for a job
-	// without differential privacy.
+	// Costs returns three amounts of privacy budget: what a node spends once per job (entry), what
+	// it spends in each training round (round), and the job's limit on the total (budget). All
+	// three are nil for a job without differential privacy.
 	Costs() (entry, round, budget []int64)
 	// Statistics computes the federated statistics from the sum of a statistics round.
 	Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Statistics, error)
@@ -86,11 +86,10 @@ func (p dpSGD) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Sta
 	return schemas.NoisedStatistics(schema, sums, sum.Weight)
 }
 
-// plausiblePositives returns the noised count of positive labels, which is the last scalar of the
-// summed statistics. It clamps the count so that each class has at least as many rows as one
-// standard deviation of the noise. Without this, noise could reduce the count of a rare class to
-// zero. The initial model would then never predict that class, and the class has too few rows for
-// training to correct this.
+// plausiblePositives returns the number of positive labels, from the last scalar of the noisy
+// summed statistics. It clamps this number so that neither class has a count below one standard
+// deviation of the noise. Otherwise noise could reduce a rare class to zero. The initial model
+// would then never predict that class, and training on so few rows would not correct this.
 func (p dpSGD) plausiblePositives(schema *schemas.Schema, sum *fedavg.Sum) int64 {
 	norm := schemas.CollectBounded(schema, nil, nil).Shares.Norm
 	all := sum.Weight * mechanism.StatisticsGrid

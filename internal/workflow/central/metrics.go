@@ -100,8 +100,8 @@ func (e *evaluator) evaluate(p *model.Predictor, set *recommend.Queries) (out Me
 		return e.rankingMetrics(p, set)
 	}
 	if e.Schema != nil && e.Schema.LabelColumn().Kind == schemas.ID {
-		// The model predicts an id. Its task-specific metrics need a history column in the schema;
-		// without one, e.task fails and this block is skipped.
+		// The model predicts an id. The metrics for that task need a history column in the schema.
+		// If there is none, e.task returns an error and the general metrics below are used.
 		if t, err := e.task(); err == nil {
 			sums := task.Evaluate(t, p, set.Classes, set.X, set.Y)
 			for _, v := range task.Known(t, &sums) {

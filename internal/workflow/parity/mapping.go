@@ -21,11 +21,10 @@ type InputMapping struct {
 // An Importer imports the same model file again with different settings.
 type Importer func(model.ONNXSource) (*model.Model, error)
 
-// ProbeInputs determines whether the imported model m identifies columns and categories by their
-// position in the schema rather than by name. It permutes the names in the schema and imports the
-// file again. If the result is the same model, the names are not used. If this test is too
-// expensive or impossible, ProbeInputs assumes that the names are not used. The cost is estimated
-// from fileBytes, the size of the model file.
+// ProbeInputs determines whether the imported model m identifies columns and categories by position
+// or by name. It permutes the names in the schema and imports the file again. If that gives the
+// same model, the model goes by position. ProbeInputs also assumes this if the test is impossible
+// or too expensive. It estimates the cost from the size of the model file (fileBytes).
 func ProbeInputs(
 	m *model.Model, from model.ONNXSource, fileBytes int64, reimport Importer,
 ) InputMapping {
@@ -60,9 +59,9 @@ func ProbeInputs(
 	return r
 }
 
-// rotateNames returns a copy of the schema's columns in which each input column has the name of the
-// next input column. Its second argument is a list of column names, and its second result is that
-// list with the new names.
+// rotateNames returns a copy of the schema's columns in which each input column takes the name of
+// the next input column. It also applies the same renaming to a list of column names (codes), and
+// returns the renamed list.
 func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string) {
 	columns, codes := slices.Clone(s.Columns), slices.Clone(codes)
 	var inputs []int
@@ -92,8 +91,9 @@ func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string)
 func InferCodes(
 	cfg Config, from model.ONNXSource, reimport Importer,
 ) (best *model.Model, codes []string) {
-	// To limit the number of imports, both encodings are tried only for the first four candidate
-	// columns. Any further columns are always passed as the numbers themselves.
+	// A column can be passed to the model as a category index or as the original number. To limit
+	// the number of imports, both ways are tried only for the first maxVaried columns. Later
+	// columns are always passed as numbers.
 	const maxVaried = 4
 	best, columns, sample := cfg.Model, CodeColumns(cfg.Model.Schema), cfg.sample()
 	fewest := countMismatches(sample)
@@ -131,9 +131,9 @@ func countMismatches(cfg Config) int {
 	return len(differing)
 }
 
-// CodeColumns returns the names of the columns whose categories are numbers, such as store numbers,
-// that differ from their indices in the schema. An imported model may expect either the number or
-// the index for such a column.
+// CodeColumns returns the names of the category columns that an imported model could read in two
+// ways. Their categories are numbers, such as store numbers, that differ from the categories'
+// indices in the schema. The model may expect either the number or the index.
 func CodeColumns(s *schemas.Schema) (columns []string) {
 	for _, in := range inputsOf(s, nil) {
 		if in.Kind == schemas.Category && in.encodingMismatch() != "" {

@@ -22,8 +22,9 @@ func (in input) isZero(row schemas.Row) bool {
 	return err == nil && code == 0
 }
 
-// zerosAsMissing detects a model that reproduces the original's predictions when zeros are replaced
-// by missing values.
+// zerosAsMissing tests whether the imported model's predictions differ from the original's because
+// the original treats zeros as missing values. If so, it returns a hint for the user. Otherwise it
+// returns "".
 func (c *comparison) zerosAsMissing(differing []int) string {
 	const maxRows = 50
 	differing = differing[:min(len(differing), maxRows)]

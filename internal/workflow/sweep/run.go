@@ -107,7 +107,7 @@ func (cfg *RunConfig) train(
 		}
 	}
 	r, err := simulate.Run(ctx, cfg.Experiment, sim)
-	// Without a result, the experiment was rejected before its first round, so clean up its
+	// A nil result means that the experiment was rejected before its first round. Clean up its
 	// directory.
 	if r == nil && cfg.Dir != "" {
 		err = errors.Join(cfg.explainChange(err), d.abandon())

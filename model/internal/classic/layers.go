@@ -76,9 +76,9 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	return m, err
 }
 
-// missingInputs returns, for each column, the input value that produces the same features as a
-// missing value does in the graph. The entry is NaN if the graph does not handle missing values in
-// that column; the column then keeps its default replacement value.
+// missingInputs returns a replacement for missing values in each column. The replacement produces
+// the same features as the graph computes for a missing value. The entry is NaN if the graph does
+// not handle missing values in that column. Such a column keeps its default replacement.
 func (l *linear) missingInputs() ([]float32, error) {
 	gaps, lost := slices.Repeat([]float32{missing}, len(l.columns)), make([]bool, len(l.columns))
 	for _, f := range l.features {
@@ -107,8 +107,8 @@ func (l *linear) missingInputs() ([]float32, error) {
 	return gaps, nil
 }
 
-// add adds feature f to the layers. The weight callback returns the feature's coefficient for a
-// given score.
+// add adds feature f to the layers. The `weight` callback returns the feature's coefficient for one
+// output (score) of the linear layer.
 func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) error {
 	gain, shift, ok := f.affine()
 	values := len(c.Categories)
@@ -137,8 +137,8 @@ func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) 
 		l.scales[f.column], l.shift[f.column] = float32(gain), float32(shift)
 		l.scaled = l.scaled || len(f.steps) > 0
 	}
-	// The feature is gain·x + shift for the raw column value x, but the dense layer receives x
-	// after scaling. Convert both coefficients so that they apply to the scaled value.
+	// The feature equals gain·x + shift, where x is the raw column value. The dense layer receives
+	// x only after scaling, so convert `gain` and `shift` to apply to the scaled value.
 	if gain != 0 {
 		gain /= float64(l.scales[f.column])
 		shift -= gain * float64(l.shift[f.column])

@@ -27,9 +27,10 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 		Unmatched: m.Unmatched}, err
 }
 
-// importAny is like Import, but first tries package classic for every graph produced by skl2onnx.
-// This matters for an MLPRegressor. Its graph has only neural network operators, but it may need
-// package classic to handle numeric category codes, or column names that skl2onnx has sanitised.
+// importAny is like Import, but first tries to convert any graph from skl2onnx as a classical model
+// (package classic). This matters for scikit-learn's MLPRegressor, whose graph has only neural
+// network operators. It may still need that package to handle numeric categories, or column names
+// that skl2onnx has altered.
 func importAny(g *onnxfile.Graph, in Input) (Result, error) {
 	if g.Producer == "skl2onnx" && !classic.Supports(g) {
 		if r, err := importClassic(g, in); err == nil {
@@ -66,10 +67,10 @@ func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 	return boosters.Read(file, InputOf(view).values())
 }
 
-// boosterClasses returns class names for a binary XGBoost or LightGBM model, whose file does not
-// store them. It is given the name of the positive class. The libraries sort the classes, so the
-// positive class normally comes second, and the result is then nil. A positive class with a name
-// such as "0" or "no" sorts first, so the result lists that name first.
+// boosterClasses returns the order of the classes of a binary XGBoost or LightGBM model, whose file
+// stores no class names. Both libraries sort the classes, which normally puts the positive class
+// second. The result is then nil. But if the positive class has a name such as "0" or "no", it
+// sorts first, and the result lists it first.
 func boosterClasses(positive string) []string {
 	yes, err := schemas.ParseBoolean(positive)
 	if positive == "" || err != nil || yes {
@@ -78,8 +79,8 @@ func boosterClasses(positive string) []string {
 	return []string{positive, ""}
 }
 
-// mapForest changes the n outputs of a forest. Each given mapping defines one new output as a
-// linear function of the old outputs.
+// mapForest replaces the n outputs of a forest with new outputs. Each element of `to` defines one
+// new output as a linear function of the old outputs.
 func (r Result) mapForest(n int, to []outputMapping) (Result, error) {
 	if len(to) > forest.MaxSums {
 		return r, fmt.Errorf("the label has %d classes, but a forest supports at most %d; reduce the "+

@@ -13,9 +13,9 @@ import (
 const newestIR, newestMLOpset = 14, 5
 
 // CompatibilityWarnings returns warnings about untested versions in an ONNX file, and about fields
-// and attributes that the import ignores. Opsets and attributes are checked only for graphs that
-// package classic handles. For a neural network, Import rejects an unsupported opset or unknown
-// attribute instead.
+// and attributes that the import ignores. It checks opsets and attributes only for classical
+// models, such as trees and linear models. For a neural network, Import rejects an unsupported
+// opset or unknown attribute instead.
 func CompatibilityWarnings(g *onnxfile.Graph) (warnings []string) {
 	check := func(format string, version, newest int64) {
 		if version > newest {
@@ -24,7 +24,8 @@ func CompatibilityWarnings(g *onnxfile.Graph) (warnings []string) {
 		}
 	}
 	check("ONNX IR version", g.IRVersion, newestIR)
-	// These are the graphs that importAny passes to package classic.
+	// This condition matches the graphs that importAny tries to convert as classical models
+	// (package classic).
 	if classic.Supports(g) || g.Producer == "skl2onnx" {
 		check("ONNX opset", g.Opsets[""], newestOpset)
 		check("ai.onnx.ml opset", g.Opsets["ai.onnx.ml"], newestMLOpset)

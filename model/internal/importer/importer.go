@@ -59,9 +59,9 @@ type Result struct {
 	// outputBounds is a range that contains all of the model's outputs. It is set only for neural
 	// networks.
 	outputBounds *interval
-	// codes describes the layers that convert category indices to the numbers that the graph
-	// expects. It maps each such layer's name to the mean and standard deviation of these numbers,
-	// for each column.
+	// codes has an entry for each layer that converts category indices to the numbers that the
+	// graph expects. The key is the layer's name. The value holds the mean and standard deviation
+	// of those numbers in each column.
 	codes map[string][]schemas.Spread
 }
 
@@ -73,22 +73,22 @@ type builder struct {
 	input    *layer
 	columnAt map[int32]*Column // maps an index in the input row to the column that it belongs to
 	values   map[string]value  // the constants and node outputs so far, keyed by tensor name
-	// folded holds the names of the convolution biases seen so far that the exporter derived from
-	// BatchNorm layers. convBias uses it to detect an exporter bug that gives two convolutions the
-	// same bias.
+	// folded holds the names of the convolution biases that the exporter derived from BatchNorm
+	// layers. Names are added as the graph is read. The convBias method uses them to detect an
+	// exporter bug that gives two convolutions the same bias.
 	folded map[string]bool
 	batch  int64 // the graph's batch size, or dynamicBatch
-	// constantBudget and indexBudget limit the memory and time that an import may use.
-	// constantBudget is the number of constant elements that may still be computed. indexBudget is
-	// the number of element indices (value.indices) that may still be computed.
+	// These two budgets limit the memory and time that an import may use. They hold how many more
+	// constant elements, and how many more element indices (value.indices), the import may compute.
 	constantBudget, indexBudget int
 }
 
 // Limits on memory and time. MobileNet v2 at 224 × 224 pixels uses a tenth of maxIndices.
 const (
 	maxIndices = 1 << 27
-	// An import may compute baseConstantBudget constant elements, plus constantBudgetFactor more
-	// for each constant element in the file.
+	// These limit the number of tensor elements that an import may compute from constants. The
+	// limit is baseConstantBudget, plus constantBudgetFactor times the number of constant elements
+	// in the file.
 	baseConstantBudget   = 1 << 20
 	constantBudgetFactor = 8
 )

@@ -7,13 +7,13 @@ import "math"
 // et al. 2022, "Quantized Training of Gradient Boosting Decision Trees". It also compares fewer
 // thresholds at deep tree levels. Leaves are still fitted at full precision.
 //
-// Unlike in the paper, the quantisation units are fixed, and the random number for rounding a row
-// (its dither) is a hash of the row and the step. The model therefore remains independent of how
-// the rows are distributed among nodes.
+// There are two differences from the paper. The quantisation units are fixed, and the random number
+// that rounds a row is a hash of the row and the training step. The model therefore does not depend
+// on how the rows are distributed among nodes.
 func (e *Ensemble) Coarse() *Ensemble { return newEnsemble(e.Shape, true) }
 
-// histogramUnits describes how histograms quantise derivatives. g and h are the numbers of low bits
-// dropped from a gradient and a Hessian.
+// histogramUnits describes how gradients and Hessians are quantised for histograms. The fields g
+// and h hold the number of low bits that are dropped from a gradient and from a Hessian.
 type histogramUnits struct {
 	g, h     uint
 	dithered bool
@@ -53,9 +53,9 @@ func (w *workspace) hashRows(e *Ensemble, b binBlock, y []float32, salt uint64) 
 	}
 }
 
-// dither applies unbiased stochastic rounding, in place, to the gradients and Hessians that one row
-// contributes to the split search. The remainder from rounding each value is carried over to the
-// next value, so rounding increases their sum by less than one unit.
+// dither applies unbiased stochastic rounding, in place, to one row's gradients and Hessians for
+// the split search. Each rounding error is carried over to the next value. Rounding therefore
+// increases the sum of the row's values by less than one quantisation unit.
 func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	gMask, hMask := int32(1)<<u.g-1, int32(1)<<u.h-1
 	g, h := int32(hash)&gMask, int32(hash>>32)&hMask
@@ -65,10 +65,10 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	}
 }
 
-// mergeFactor returns how many adjacent histogram cells a node merges into one before it sends its
-// update, at the given tree level. Merging applies only to ordered inputs that have more bins than
-// histogram cells. Deeper levels merge more cells, because each level has twice as many tree nodes
-// as the previous one, each with half the rows.
+// mergeFactor returns how many adjacent histogram cells are merged into one at the given tree
+// level, before an update is sent. Deeper levels merge more cells, because each level has twice as
+// many histograms as the previous one, each with half the rows. Only ordered inputs that have more
+// bins than histogram cells are merged.
 func (e *Ensemble) mergeFactor(level int) int {
 	if !e.coarse {
 		return 1
@@ -78,12 +78,12 @@ func (e *Ensemble) mergeFactor(level int) int {
 
 const (
 	fineLevel = 2 // the deepest tree level at which histogram cells are not merged
-	minBins   = 4 // merging cells leaves at least this number of candidate thresholds
+	minBins   = 4 // minimum number of candidate split thresholds after cells are merged
 )
 
 // sentCells returns the number of cells that a node sends for an input's histogram, after adjacent
-// cells have been merged (see mergeFactor). Merging starts at a random offset, which requires one
-// extra cell.
+// cells have been merged (see mergeFactor). The boundaries of the merged cells are shifted by a
+// random offset, so the result includes one extra cell.
 func (e *Ensemble) sentCells(input, level int) int {
 	cells, n := e.cells(input), e.mergeFactor(level)
 	if n == 1 || cells > e.Inputs[input].Bins {

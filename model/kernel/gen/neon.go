@@ -120,15 +120,17 @@ func (a *neon) newLabel(name string) string {
 // label emits a label at the current position.
 func (a *neon) label(name string) { fmt.Fprintf(&a.text, "%s:\n", name) }
 
-// encoding describes an instruction that Go's assembler does not support. word is the machine code
-// with all register fields set to 0. text is the Arm syntax, with a %d for each register.
+// encoding describes an instruction that Go's assembler does not support. The `word` field is the
+// machine code with all register numbers set to 0. The `text` field is the Arm syntax, with a %d
+// for each register.
 type encoding struct {
 	word uint32
 	text string
 }
 
-// word emits an encoding as raw machine code. The registers are Rd, Rn and Rm in that order;
-// trailing ones may be omitted. TestWords checks each word against its text.
+// word emits the instruction e as raw machine code. Pass the register numbers in the order Rd, Rn,
+// Rm, and omit trailing registers that the instruction does not use. TestWords checks each
+// instruction's machine code against its assembly text.
 func (a *neon) word(e encoding, registers ...int) {
 	var operands []any
 	for i, r := range registers {

@@ -14,8 +14,8 @@ import (
 
 // A node keeps its local model so that it can evaluate the model on rows that arrive later. The
 // model is never served. It is stored in the encrypted file alone-NAME.choir, where NAME is the
-// hex-encoded model name. Whenever a row of the table is destroyed, so is the file's encryption
-// key, because the model may have learnt from that row.
+// hex-encoded model name. Destroying any row of the table also destroys the file's encryption key,
+// because the model may have learnt from that row.
 const (
 	localModelPrefix = "alone-"
 	// maxLocalModelBytes is the size of the largest local model that the node keeps after training.

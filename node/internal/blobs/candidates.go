@@ -14,14 +14,14 @@ import (
 )
 
 // smallCandidateBytes is the maximum size of a model variant that an evaluation task downloads in
-// advance. Downloading in advance saves one network round trip, which is negligible compared with
-// the download time of a larger file.
+// advance. Larger files are not worth it: downloading in advance saves only one network round trip,
+// which is negligible compared with their download time.
 const smallCandidateBytes = 1 << 20
 
 // prefetchCandidates downloads the model variants (candidates) of an evaluation task to disk. It
-// skips the first, which the caller already has. The downloads run concurrently, so together they
-// cost a single network round trip. Fetch later reads the files from disk and downloads whatever is
-// missing.
+// skips the first variant, which the caller already has. The downloads run concurrently, so
+// together they cost a single network round trip. The Fetch method later reads the files from disk
+// and downloads whatever is missing.
 func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *jobspec.Job) {
 	var (
 		wg          sync.WaitGroup

@@ -49,9 +49,10 @@ func (f *Fetcher) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Tas
 // job needs two files: its schema and its header.
 const maxCatalogues = 16
 
-// fetchAfterHeader downloads a task's model without its header, which is large because it contains
-// the schema. It copies the header from the job's previous model, and resumes the download from
-// there. If the header has changed, the whole file is downloaded.
+// fetchAfterHeader downloads a task's model, but avoids downloading the file's header, which is
+// large because it contains the schema. It copies the cached header of the job's previous model,
+// and downloads only the rest of the file. If the header turns out to have changed, it downloads
+// the whole file.
 func (f *Fetcher) fetchAfterHeader(
 	ctx context.Context, t *choirv1.Task, d *transport.Download,
 ) ([]byte, error) {

@@ -75,9 +75,9 @@ type columnReference struct {
 	// edges holds the histogram bin edges of a numeric column, in ascending order. Values that
 	// equal an edge get a bin of their own.
 	edges  []float64
-	groups []uint8 // the bin of each category
-	// shares is the fraction of the training values in each histogram bin, or nil if the
-	// distribution is unknown. Bin 0 holds the missing values.
+	groups []uint8 // the histogram bin of each category
+	// shares holds the fraction of the training values that falls in each histogram bin. It is nil
+	// if the distribution is unknown. Bin 0 holds the missing values.
 	shares           []float64
 	threshold        float64 // alert threshold for drift
 	missingThreshold float64 // alert threshold for the fraction of missing and unknown values
@@ -123,8 +123,8 @@ func (r *columnReference) histogram(values []float64, stride int) []float64 {
 func (r *columnReference) distance(shares []float64) (drift float64, how string) {
 	missing := shares[0] - r.shares[0]
 	how = "shares"
-	// below and above measure how much larger a fraction of the values than in the reference lies
-	// on each side of the current bin. The bin itself counts towards below.
+	// `below` is the fraction of new values in or below the current bin, minus the same fraction in
+	// the reference. `above` is the corresponding difference for the values above the bin.
 	below, above := 0., -missing
 	for k := 1; k < len(shares); k++ {
 		more := shares[k] - r.shares[k]
@@ -144,8 +144,8 @@ func (r *columnReference) distance(shares []float64) (drift float64, how string)
 	switch {
 	case missing >= drift/2 && missing > 0:
 		how = "missing"
-	// Most of the drift comes from fewer values being missing, so do not report the values as
-	// higher or lower.
+	// The main change is that fewer values are missing. Report that as changed frequencies
+	// ("shares"), not as higher or lower values.
 	case -missing >= drift/2:
 		how = "shares"
 	}
@@ -168,12 +168,13 @@ func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool 
 		shares[0] >= r.missingThreshold || c.OutOfRange >= .5 || stuck
 }
 
-// isDailyConstant reports whether a column may have one value for a whole day, such as a holiday
-// flag or the weather. This is assumed for a boolean column. It is also assumed if all new rows
-// have the same value and that value is ordinary in the training data.
+// isDailyConstant reports whether a column may have one value for a whole day, as a holiday flag or
+// the weather does. Boolean columns are assumed to be of this kind. So is a column in which all new
+// rows have the same value, if that value is not unusual in the training data.
 //
-// The alert thresholds cannot be relied on to allow for such columns. They are measured on blocks
-// of consecutive training rows, which show daily variation only if the table is sorted by time.
+// These columns need a special case because the alert thresholds may be too low for them. The
+// thresholds are measured on blocks of consecutive training rows, and these blocks reflect daily
+// variation only if the table is sorted by time.
 func (r *columnReference) isDailyConstant(shares []float64) bool {
 	const common = .05
 	top := slices.Index(shares, slices.Max(shares))
@@ -188,8 +189,8 @@ func (r *columnReference) isDailyConstant(shares []float64) bool {
 	return shares[top] > .999 && r.shares[top] >= common
 }
 
-// Compare checks each watched column of a non-empty sample for drift. If the requests argument is
-// true, the sample consists of prediction requests and the label is skipped.
+// Compare checks each column of a sample for drift. The sample must not be empty. Set `requests` to
+// true if it consists of prediction requests; the label column is then skipped.
 func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 	width := len(r.columns)
 	for i := range r.columns {

@@ -51,7 +51,8 @@ func (k *Cache) fetch(ctx context.Context, e *entry) {
 	}
 }
 
-// download resumes an encoder's partial file, verifies the result and renames it to its final name.
+// download continues the download of an encoder into a partial file. It then verifies the file and
+// gives it its final name.
 func (k *Cache) download(ctx context.Context, e *entry) (os.FileInfo, error) {
 	if err := osfile.MkdirAll(k.dir); err != nil {
 		return nil, err

@@ -51,7 +51,8 @@ type Member struct {
 	lastWarning    string
 }
 
-// Open returns a Member for an identity on which OpenTrust and OpenClock have been called.
+// Open returns a Member for the node's identity. The caller must first have called OpenTrust and
+// OpenClock on the identity.
 func Open(id *identity.Identity, c *transport.Client, deps Deps) (*Member, error) {
 	d, err := openDiscovery(id, deps)
 	if err != nil {

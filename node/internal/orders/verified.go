@@ -37,8 +37,8 @@ type entry struct {
 	Taken  bool         // true once the order's handler has succeeded
 	// Answer is the node's latest confirmation, or nil if there is none yet.
 	Answer *audit.Confirmation `json:",omitempty"`
-	// Gaps lists the reasons why an erasure may be incomplete. It is added to Answer once the
-	// coordinators' protocol version supports it.
+	// Gaps lists the reasons why an erasure may be incomplete. They are added to the confirmation
+	// (Answer) once the coordinators use a protocol version that can carry them.
 	Gaps string `json:",omitempty"`
 	Sent bool   // true once a coordinator has accepted the confirmation in Answer
 
@@ -48,8 +48,8 @@ type entry struct {
 // verifiedOrders holds the orders that a node has verified, sorted by number.
 type verifiedOrders struct {
 	file sealedfile.Mirrored
-	// lost is set if both copies of the file are unusable. The list of orders may then be
-	// incomplete.
+	// lost is non-nil if both copies of the file that stores the orders are unusable. The list of
+	// orders may then be incomplete.
 	lost    error
 	entries []*entry
 }

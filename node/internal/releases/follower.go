@@ -69,8 +69,8 @@ type Follower struct {
 
 	// The remaining fields are used only by the goroutine that installs releases.
 	warned map[string]bool // warnings that have already been logged
-	// fetched caches the downloaded file of a release that is not installed yet, so that a retry
-	// need not download it again. It is keyed by model name.
+	// fetched holds the files of releases that are downloaded but not yet installed, keyed by model
+	// name. It saves a second download if the installation is retried.
 	fetched map[string][]byte
 	// sizes caches the memory needed to load and serve each downloaded model file, keyed by blob
 	// id.
@@ -108,9 +108,9 @@ func (f *Follower) HandlePollReply(named map[string]uint64, reply *choirv1.PollR
 	f.trackCanaries(reply.Canaries)
 }
 
-// OnChange sets the function that cancels the node's current poll. The Follower calls it when the
-// release versions or reports in that poll have become outdated, so that the node polls again. The
-// function replaces any earlier one.
+// OnChange registers the function that cancels the node's current poll, replacing any earlier
+// function. The Follower calls it when the release versions or reports that were sent in the poll
+// become outdated. The node then polls again.
 func (f *Follower) OnChange(cancel func()) { f.offers.onChange(cancel) }
 
 // HasQueued reports whether any release is queued for installation.
@@ -128,8 +128,9 @@ func (f *Follower) rosterVersion() uint64 {
 // newer releases. The result covers the releases that the node serves, has rejected or is still
 // trying to install.
 func (f *Follower) Versions() map[string]uint64 {
-	// List the pending releases before the served ones. An installed release leaves the pending
-	// list only once it is being served, so this order misses none.
+	// Read the pending releases first and the served ones second. A release leaves the pending list
+	// only after it starts being served, so a release that is installed between the two reads is
+	// not missed.
 	all, _ := f.offers.list()
 	versions := map[string]uint64{}
 	if f.Server != nil {
@@ -186,8 +187,8 @@ func (f *Follower) followNext(ctx context.Context) {
 	}
 }
 
-// betweenDownloads runs the do function on the goroutine that installs releases, and returns its
-// error. It first interrupts any download in progress, and the function runs before the next
+// betweenDownloads runs the given function on the goroutine that installs releases, and returns the
+// function's error. Any download in progress is interrupted, and the function runs before the next
 // download starts. Only one call to betweenDownloads may be active at a time.
 func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error {
 	if f.Server == nil {
@@ -231,8 +232,8 @@ func (f *Follower) Apply(ctx context.Context, ref *choirv1.ReleaseRef) (settled 
 		f.Refusals.Inc()
 		f.warnOnce(ref, "release rejected; the previous release stays in use", "error", err)
 	}
-	// After a permanent error, mark the release as skipped so that it is not downloaded again. A
-	// lack of memory and a missing text encoder are exceptions, because both may be resolved later.
+	// After a permanent error, mark the release as skipped so that it is not downloaded again. Do
+	// not skip it if the node only lacks memory or a text encoder, because that may change later.
 	if transport.IsPermanent(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) {
 		f.Server.Skip(ref.Model, ref.Version)
 	}

@@ -36,9 +36,9 @@ func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update,
 // train runs local training and returns the update. The update contains the change in the
 // parameters, rounded to the job's quantisation grid, and any other values that the strategy sends.
 //
-// The begin callback stores the model and the examples in a fedavg.Work, and returns the model's
-// evaluation before training. Before anything is saved or reported, train calls guard.settle, which
-// charges the privacy budget in a private job.
+// The `begin` callback must store the model and the examples in its argument, and return the
+// model's evaluation before training. In a private job, the privacy budget is charged (by
+// guard.settle) before anything is saved or reported.
 func (w *Trainer) train(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 	begin func(*fedavg.Work) (model.Evaluation, error),
@@ -121,8 +121,8 @@ func (w *Trainer) evaluateModel(
 	return w.runValidation(ctx, t, s, m, nil)
 }
 
-// runValidation evaluates the runner's model on the validation split. If c is not nil, it records
-// the model's predictions.
+// runValidation evaluates the model that is loaded in w.runner on the validation split. If the
+// comparer c is not nil, the model's predictions are recorded in c.
 func (w *Trainer) runValidation(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, c *comparer,
 ) (e model.Evaluation, err error) {
@@ -250,9 +250,9 @@ func (w *Trainer) evaluate(
 	return u, err
 }
 
-// evaluateCandidate evaluates the task's i-th model. If the task requests it, it also collects the
-// model's concept drift statistics (see package review). If the task lists several models, the last
-// may be the currently served model, which is allowed to have an older schema.
+// evaluateCandidate evaluates the task's i-th model. It also collects the model's concept drift
+// statistics if the task asks for them (see package review). If the task lists several models, the
+// last may be the currently served model, which is allowed to have an older schema.
 func (w *Trainer) evaluateCandidate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, i int, r *reviewer,
 ) (e model.Evaluation, err error) {
@@ -275,16 +275,17 @@ func (w *Trainer) evaluateCandidate(
 		return w.review(ctx, t, s, m, r)
 	}
 	if m.Schema.Digest() != s.Schema.Digest() {
-		// The model has an older schema, which w.review can handle. Only its evaluation is needed,
-		// so the concept drift statistics go to a temporary reviewer and are discarded.
+		// The model has an older schema, so evaluate it with w.review, which supports that.
+		// w.review also collects concept drift statistics. They are not needed here, so a temporary
+		// reviewer receives them.
 		return w.review(ctx, t, s, m, &reviewer{unit: r.unit})
 	}
 	return w.evaluateModel(ctx, t, s, m)
 }
 
-// fetchModel fetches and decodes a model. If the model has a schema, it must equal the job's
-// schema. If the older argument is true, an earlier schema that is compatible with the job's rows
-// is also accepted.
+// fetchModel fetches and decodes a model. The model's schema, if it has one, must equal the job's
+// schema. If `older` is true, an earlier schema that is compatible with the job's rows is also
+// accepted.
 func (w *Trainer) fetchModel(
 	ctx context.Context, id []byte, schema *schemas.Schema, older bool,
 ) (*model.Model, error) {

@@ -20,31 +20,31 @@ const (
 	// transferred, up to refusedBackoff.
 	outageBackoff  = 30 * time.Second
 	refusedBackoff = time.Hour
-	// backoffPerByte is the retry delay allowed for each byte that the failed calls transferred. It
-	// limits retry traffic to 0.9 MB a day.
+	// backoffPerByte raises the cap on the retry delay for each byte that the failed calls
+	// transferred. This limits retry traffic to 0.9 MB a day.
 	backoffPerByte = 100 * time.Millisecond
 )
 
 // route holds the retry state of a call: the preferred coordinator and the backoff.
 type route struct {
-	// first is the address of the coordinator that has already received part of an upload, which is
-	// tried first. It is empty if there is none.
+	// first is the address of the coordinator to try first, because it has already received part of
+	// the upload. It is empty if no coordinator has.
 	first string
-	// advanced is set when a transfer gets further than on any earlier try. Such progress resets
-	// the backoff.
+	// advanced is true if a transfer has got further than on any earlier try. The retry delay is
+	// then reset.
 	advanced bool
-	// failed, if not nil, is called after each failed call. Its all argument is true once the call
-	// has failed at every coordinator.
+	// failed is an optional callback that runs after each failed call. The `all` argument is true
+	// once the call has failed at every coordinator.
 	failed func(err error, all bool)
 
 	since time.Time     // start of the outage; zero if there is none
 	wait  time.Duration // the next backoff delay
 }
 
-// errGoBack sends an upload back to the coordinator that already has part of its data
-// (route.first). It is returned when the upload has failed over to a second coordinator and that
-// coordinator responds. The response shows that the network works again, so the first coordinator
-// is worth another try.
+// errGoBack makes an upload return to the coordinator that already has part of its data
+// (route.first). This happens when the upload has failed over to a second coordinator and gets a
+// response from it. The response shows that the network works again, so the first coordinator is
+// worth another try.
 var errGoBack = errors.New("another coordinator has already received part of the upload")
 
 // retry calls f for each coordinator in turn until f succeeds, f fails permanently or ctx is done.

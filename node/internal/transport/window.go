@@ -4,7 +4,7 @@ import "time"
 
 const (
 	// initialWindow is the number of bytes that an upload may send before the first
-	// acknowledgement. It takes one second at 64 kbit/s.
+	// acknowledgement. Sending that many takes one second at 64 kbit/s.
 	initialWindow = 8 << 10
 	// maxWindow is the maximum number of unacknowledged bytes in an upload. It equals a
 	// coordinator's limit for one stream.
@@ -13,17 +13,17 @@ const (
 	// queueTime is how much an upload may increase the round-trip time by filling network queues.
 	queueTime = 200 * time.Millisecond
 
-	// An upload starts with the congestion window that the previous upload reached, but with at
-	// most maxInherited bytes and only within maxInheritedAge. These limits bound the data that is
-	// queued if the connection has become slower since then.
+	// An upload inherits the congestion window of the previous upload, up to maxInherited bytes. A
+	// window older than maxInheritedAge is not inherited. These limits prevent long queues if the
+	// connection has become slower in the meantime.
 	maxInherited    = 56 << 10
 	maxInheritedAge = time.Minute
 )
 
 // window is the congestion window of an upload. It limits the unacknowledged bytes to roughly what
-// the connection has recently delivered. It therefore doubles with each round trip until the
-// connection is saturated, and then keeps the queue short. A short queue leaves capacity for polls
-// and the site's other traffic, and limits the data lost if the connection drops.
+// the connection has recently delivered. The window doubles with each round trip until the
+// connection is saturated. After that, it keeps the network's queues short. This leaves capacity
+// for polls and the site's other traffic, and limits the data lost if the connection drops.
 type window struct {
 	began     time.Time
 	roundTrip time.Duration // time to the first acknowledgement

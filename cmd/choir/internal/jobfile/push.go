@@ -23,7 +23,7 @@ type Pushed struct {
 	Model      *model.Model
 	Name       string         // model name of the release
 	Canary     cli.Percent    // share of the nodes that get the release first
-	Prune      cli.Percent    // share of weights pruned in pruned-int8; 0 omits that variant
+	Prune      cli.Percent    // sparsity of the pruned-int8 variant; 0 for no such variant
 	Validation string         // file of rows for evaluating variants; if empty, nodes evaluate them
 	Format     readers.Format // format of the Validation and Public files
 	CSV        readers.CSV
@@ -32,7 +32,8 @@ type Pushed struct {
 	Student       model.Architecture // the zero value selects the default student
 	StudentEpochs uint32             // 0 selects the default
 	Public        string             // optional file of rows for distilling the student
-	// WantsStudent lets distillation use some of the validation rows if Public is empty.
+	// WantsStudent is true if a student is requested. If no Public file is given, the student is
+	// then distilled on some of the validation rows.
 	WantsStudent bool
 	Stderr       io.Writer // receives notes about the distillation rows
 
@@ -41,9 +42,9 @@ type Pushed struct {
 	olderProtocol bool
 }
 
-// maxSetBytes returns the maximum total size of the validation and public data sets in bytes.
-// Images are sent separately from the job and have a higher limit. That limit allows the maximum
-// number of images to be sent without lossy compression.
+// maxSetBytes returns the maximum total size of the validation and public data sets in bytes. Image
+// data sets are sent separately from the job and have a higher limit. It is high enough for the
+// largest permitted number of images, without lossy compression.
 func (p *Pushed) maxSetBytes() int {
 	if p.Model.Schema.ImageInput() != "" && !p.olderProtocol {
 		return rpc.MaxPushedSets

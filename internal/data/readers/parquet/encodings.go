@@ -10,7 +10,8 @@ import (
 )
 
 // values is an iterator that returns the next value of a page. The value is valid until the next
-// call. Decoding is lazy, so long runs need no memory. See Encodings.md in apache/parquet-format.
+// call. Values are decoded on demand, so a long run of repeated values is never expanded in memory.
+// See Encodings.md in apache/parquet-format.
 type values func() (value, error)
 
 // values returns an iterator over a page that is not dictionary-encoded.
@@ -25,7 +26,7 @@ func (f *field) values(encoding format.Encoding, page []byte, entries int) (valu
 	case encoding == format.Plain:
 		return f.plain(page), nil
 	case encoding == format.RLE && t == format.Boolean:
-		// The error can be ignored, because reading the first value then fails too.
+		// Ignore the error from levels. If there is one, the iterator fails on its first value.
 		all, _, _ := levels(page, 1, encoding)
 		return func() (value, error) {
 			bit, err := all.next()

@@ -10,14 +10,14 @@ import (
 // sideNotes tracks cells to the right of a table that have no column name, such as remarks typed
 // next to the table. These cells are ignored and reported in a warning.
 type sideNotes struct {
-	// from is the index of the first field to the right of the table, where notes may appear. It is
-	// 0 if notes are not allowed.
+	// from is the index of the first field to the right of the table. That field and later ones may
+	// hold side notes, such as typed remarks. The value 0 means that side notes are not allowed.
 	from int
-	// last records what the cells in the table's last column normally look like. It holds the
-	// results of shapeOfCell for the rows that have no notes.
+	// last records what the cells in the table's last column normally look like. It is the set of
+	// their shapes (see shapeOfCell), taken from rows that have nothing to the right of the table.
 	last map[string]bool
-	// A column without a name is normally accepted if it holds row numbers. Fields at index
-	// uncounted or later are never accepted as row numbers. 0 means that there is no such limit.
+	// uncounted is the index of the first field that may not hold row numbers, or 0 if all fields
+	// may. Before that index, a column without a name is accepted if it holds row numbers.
 	uncounted   int
 	cells       int
 	line, field int // position of the first note
@@ -26,9 +26,9 @@ type sideNotes struct {
 // expectNotes finds the right edge of the table, beyond which cells are treated as remarks and
 // ignored. The table ends at the last column that has a name or is filled in most rows.
 //
-// A mostly filled column directly next to the table is treated as data even if it has no name. Such
-// a column means that a name is missing from the header, and the missing name is not necessarily
-// the last one.
+// A mostly filled column without a name counts as data if it is directly next to the table. It
+// shows that the header lacks a name. Ignoring that column would be unsafe, because the missing
+// name may belong to an earlier column.
 func (t *Table) expectNotes(rows [][]string) {
 	from := len(t.Header)
 	for from > 0 && t.Header[from-1] == "" {
@@ -47,8 +47,8 @@ func (t *Table) expectNotes(rows [][]string) {
 		}
 	}
 	t.notes = sideNotes{from: from, last: map[string]bool{}, uncounted: from}
-	// With so few rows, values that were shifted into an unnamed column could be mistaken for row
-	// numbers. Accept no row numbers to the right of the named columns.
+	// With fewer than three rows, values that were shifted into an unnamed column could look like
+	// row numbers. So do not accept a column of row numbers to the right of the named columns.
 	if len(rows) < 3 {
 		t.notes.uncounted = named
 	}

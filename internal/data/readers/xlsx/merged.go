@@ -23,7 +23,8 @@ type merged struct {
 	open  []filler // ranges that have started and may cover the next row
 }
 
-// span is the leftmost column of a merged range that covers several rows.
+// span describes a merged range that covers several rows: its first row, its last row and its
+// leftmost column.
 type span struct{ top, bottom, column int32 }
 
 type filler struct {

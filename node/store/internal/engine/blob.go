@@ -64,8 +64,8 @@ func (db *DB) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
 	return box.AppendOpen(dst, blobPlace(b.id), sealed)
 }
 
-// mappedBytes is the number of bytes that may be read from the memory-mapped file before its
-// resident pages are released.
+// mappedBytes limits the memory used by the memory-mapped file. Each time this many bytes have been
+// read, the file's pages are released from memory.
 const mappedBytes = 4 << 20
 
 // readBlob appends the plaintext of a blob to dst. If the blob is damaged or missing, the error is
@@ -111,8 +111,9 @@ func putBlob(btx *bbolt.Tx, id uint64, sealed []byte) error {
 
 // deleteBlobs deletes blobs from the file, ignoring any that do not exist.
 func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
-	// Deleting a blob reads the blob's first page, and Linux then maps faultAround bytes of the
-	// file into memory. The loop uses this size to decide when to release the mapped pages.
+	// Deleting a blob reads its first page, which makes Linux map this many bytes of the file into
+	// memory. The loop below uses this size to estimate how much is mapped, and releases the pages
+	// periodically.
 	const faultAround = 64 << 10
 	for i, id := range ids {
 		err := btx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))
@@ -126,8 +127,8 @@ func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
 	return nil
 }
 
-// retiredBlob is a blob that is waiting to be deleted. The states whose version is at least born
-// and less than died still reference the blob, so it must be kept while any of them is in use.
+// retiredBlob is a blob that is waiting to be deleted. It is referenced by every State whose
+// version is in the range [born, died). It must be kept while any such State is in use.
 type retiredBlob struct{ id, born, died uint64 }
 
 // retire queues blobs for deletion.
@@ -137,10 +138,10 @@ func (db *DB) retire(blobs ...retiredBlob) {
 	db.retired = append(db.retired, blobs...)
 }
 
-// takeGarbage removes at most n blobs from the deletion queue, and returns their ids. It skips
-// blobs that are still referenced by a snapshot or by the state saved in the file. The caller must
-// delete the returned blobs, or queue them again with retireUnused. Unreferenced blobs that exist
-// only in memory are discarded rather than returned.
+// takeGarbage removes at most n blobs from the deletion queue, and returns their ids. The caller
+// must delete these blobs, or queue them again with retireUnused. A blob stays queued while a
+// snapshot or the saved state still references it. An unreferenced blob that was never written to
+// the file is simply discarded, and its id is not returned.
 func (db *DB) takeGarbage(n int) (ids []uint64) {
 	db.pins.Lock()
 	defer db.pins.Unlock()
@@ -177,8 +178,8 @@ const (
 	manyBlobs = 1024
 )
 
-// collect deletes unreferenced blobs and then shrinks the file. It does nothing if there are fewer
-// such blobs than the given minimum. If the disk is too full for the deletion, the remaining blobs
+// collect deletes unreferenced blobs and then shrinks the file. It does nothing unless at least
+// `minimum` blobs can be deleted. If the disk is too full for the deletion, the remaining blobs
 // stay queued for a later call.
 func (db *DB) collect(minimum int) error {
 	ids := db.takeGarbage(manyBlobs)

@@ -15,10 +15,9 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// readSettings returns digests of the source's format options and sheet name. The same file can
-// produce different rows if it is parsed with different options. If a file is imported again and
-// these digests differ, it is therefore read again and compared with the rows of its earlier
-// import.
+// readSettings returns digests of the source's format options and sheet name. They reveal when a
+// file is imported again with different options, which can produce different rows. Such a file is
+// read again and compared with the rows of its earlier import.
 
 func (src *Source) readSettings() (w engine.ReadSettings) {
 	short := func(v any) string {
@@ -26,8 +25,8 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 		return fmt.Sprintf("%x", sum[:6])
 	}
 	how := &src.CSV
-	// If the rows are not in the format of the table's usual files, the node owner did not choose
-	// their format options, so no options are recorded.
+	// Record no format options for rows that are not in the format of the table's usual files. The
+	// node owner did not choose the options for such rows.
 	if src.Unrelated {
 		return w
 	}
@@ -80,15 +79,15 @@ func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import
 	return nil
 }
 
-// missesRowsOf reports whether the earlier import (old) certainly has rows that are not in the
-// file. The found argument is the number of the file's rows that match that import. The file's rows
-// that were skipped as expired or erased are assumed to match too.
+// missesRowsOf reports whether the file certainly lacks some rows of an earlier import (old).
+// `found` is the number of rows in the file that match that import. Rows that were skipped as
+// expired or erased are counted as matches too.
 func (f *fileWriter) missesRowsOf(old *engine.ImportRecord, found int) bool {
 	return found+f.gate.Expired+f.gate.Blocked < old.Rows
 }
 
-// equalRows compares a file with an earlier import (old) by the values of their rows, without using
-// keys. It returns the numbers of the file's rows that have an equal row in that import.
+// equalRows compares the rows of a file with those of an earlier import (old), by value rather than
+// by key. It returns the positions of the file's rows that also occur in that import.
 func (f *fileWriter) equalRows(
 	ctx context.Context, file rowSource, old *engine.ImportRecord, absent []string,
 ) (pairs bitset, v overlap.Verdict, err error) {

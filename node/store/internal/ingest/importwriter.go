@@ -32,8 +32,8 @@ type fileWriter struct {
 	sheetWarnings []string // warnings about rows that a sheet may share with other sheets
 
 	baseSchema *schemas.Schema // the table's schema when the import started
-	// growth collects the file's new categories, ids and ranges in a copy of the schema. The
-	// transaction validates rows against that copy until it acquires the edit lock.
+	// growth extends a copy of the schema with the new categories, ids and ranges that it finds in
+	// the file. Until the transaction acquires the edit lock, rows are validated against that copy.
 	growth *growth.Growth
 }
 
@@ -131,15 +131,15 @@ func (f *fileWriter) commit(
 		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
 		done.Skipped.Warnings = f.sheetWarnings
 		// The file was imported before and changes no rows. If the user gave new format options,
-		// still pass them on, because they apply to later files.
+		// return them to the caller anyway, because they apply to later files.
 		if f.src.hasNewSettings(old) {
 			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
 		}
 		return done, nil
 	case unchanged && f.src.readSettings().Settings == "":
 		// The file changes no rows and the user gave no format options. Do not save the options
-		// that were detected in it, because rows that the table already has are no new evidence for
-		// them.
+		// that were detected in the file. Its rows are already in the table, so they reveal nothing
+		// new about the format.
 		skipped.Dialect, done.Skipped.Notes = nil, nil
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
@@ -194,9 +194,9 @@ func (f *fileWriter) merge(
 	return added, old, err
 }
 
-// mergeKeyless merges a staged file into a table without a key. The old argument is the earlier
-// import of the same file content, or nil. It returns the import that holds the new rows, or nil if
-// there are none. The transaction must hold the lock.
+// mergeKeyless merges a staged file into a table that has no key column. `old` is the earlier
+// import of the same file content, or nil. The result is the import that holds the new rows, or nil
+// if there are no new rows. The transaction must hold the lock.
 func (f *fileWriter) mergeKeyless(
 	ctx context.Context, old *engine.ImportRecord, done *Imported,
 ) (_ *engine.ImportRecord, err error) {

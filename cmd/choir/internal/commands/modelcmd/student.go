@@ -65,8 +65,8 @@ func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error)
 		}
 		return nil
 	case f.Student == noStudent && compress.Synthesises(p.Model.Schema):
-		// For this schema, the coordinators could train a student on synthetic rows. The user
-		// passed --student none, so disable that explicitly.
+		// The user passed --student none. Say so explicitly in the job, because with this schema
+		// the coordinators would otherwise train a student on synthetic rows.
 		p.Student.Name = jobspec.NoStudent
 		return nil
 	}

@@ -29,7 +29,7 @@ type batch struct {
 	rows   []predictionfile.Row
 	values []schemas.Row // parsed values of the valid rows
 	cells  []string      // raw cells of all rows
-	bytes  int           // memory used by cells
+	bytes  int           // memory that the cells use, in bytes
 }
 
 const (
@@ -49,7 +49,7 @@ type batcher struct {
 	batches    chan batch
 	done       <-chan struct{} // closed when the consumer stops reading batches
 	meter      *cli.Meter
-	countsRows bool // the meter counts rows rather than bytes
+	countsRows bool // true if the progress meter counts rows rather than bytes
 
 	file          readers.Scoring
 	next          batch
