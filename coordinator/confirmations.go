@@ -28,7 +28,7 @@ const (
 // node resends each confirmation until the confirmation has been committed.
 type confirmationQueue struct {
 	proposer *cluster.Proposer
-	// added wakes the run method when confirmations have been queued. It has a capacity of 1.
+	// `added` signals to run() that confirmations have been queued. It has a capacity of 1.
 	added chan struct{}
 
 	mu sync.Mutex // guards waiting
@@ -100,9 +100,9 @@ func (q *confirmationQueue) run(ctx context.Context) {
 			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
 				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: q.proposer.Now().UnixMilli(),
 					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}
-			// If the commit fails, queue the confirmations again for a retry. A rejected command is
-			// not retried, because a rejection means that all its confirmations are already in the
-			// audit log.
+			// If the commit fails, queue the confirmations again. Do not retry if the cluster
+			// rejected the command, because that means that the audit log already has all of these
+			// confirmations.
 			if err := q.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
 				q.put(batch)
 			}

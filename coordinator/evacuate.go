@@ -45,8 +45,8 @@ func (c operatorsService) checkRemainingQuorum(
 	}
 }
 
-// responsiveVoters counts the reachable coordinators, including this one. The coordinator that is
-// being removed (leaving) is never counted.
+// responsiveVoters counts the reachable coordinators, including this one. It never counts
+// `leaving`, the coordinator that is being removed.
 func (c operatorsService) responsiveVoters(
 	ctx context.Context, s *state.State, leaving string,
 ) (n int) {
@@ -67,8 +67,8 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 	stay := slices.DeleteFunc(c.blobPeers(), func(p blobs.Peer) bool { return p.Name == leaving })
 	all := len(stay)
 	if leaving != c.cfg.Name {
-		// The stay list contains only peers. Count this coordinator too, because it is not being
-		// removed.
+		// `stay` lists only the other remaining coordinators. This coordinator also remains, so
+		// count it too.
 		all++
 	}
 	if all == 0 {

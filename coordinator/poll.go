@@ -61,9 +61,9 @@ func (c nodesService) Poll(
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
-		// If the job's fixed sets have been reassigned, attach a proof that the audit log records
-		// this. The poll's own deadline may already have passed, so fetch the proof without that
-		// deadline.
+		// If the job's fixed sets have been reassigned, attach a proof that the reassignment is in
+		// the audit log. Ignore the poll's deadline while fetching the proof, because it may
+		// already have passed.
 		if t := reply.GetTask(); t.GetGrouping() > 1 {
 			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
 				func(held *attestedHead) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
@@ -76,9 +76,9 @@ func (c nodesService) Poll(
 			return reply, nil
 		}
 		if !req.Onward || !isWantedElsewhere(s, req.Working.GetKey().GetJob(), node) {
-			// A node may poll while it is still uploading an update. Watching the state lets the
-			// poll return a new task as soon as that update is accepted. Do so only if another job
-			// is waiting for the node.
+			// A node may poll while it is still uploading an update. If another job is waiting for
+			// the node, the poll watches for state changes, so that it can return that job's task
+			// as soon as the update is accepted. In all other cases, such as here, it ignores them.
 			changed = nil
 		}
 		select {
@@ -93,8 +93,8 @@ func (c nodesService) Poll(
 }
 
 // pollReply builds the reply to a node's poll. If there is nothing new for the node, it returns
-// nil, and the poll keeps waiting. The due argument is true once the poll's wait time has run out;
-// pollReply then always returns a reply.
+// nil, and the poll keeps waiting. Once the poll's wait time has run out (`due` is true), it always
+// returns a reply.
 func (c nodesService) pollReply(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
@@ -263,8 +263,9 @@ func (c nodesService) task(
 			t.Shadowed = false
 		}
 		t.Next = c.rounds.Next(s, name, r)
-		// This masked round has set up its own groups, and each of its steps has a separate
-		// deadline. Give the node the full duration, not what remains since the round opened.
+		// This masked round forms new groups, and each step of its protocol has a separate
+		// deadline. The node therefore gets the full round duration, however long ago the round
+		// opened.
 		if t.Grouped && !r.Adopted() {
 			t.RemainingMs = max(t.Job.DurationMs, t.Job.LongestMs)
 		}

@@ -30,8 +30,8 @@ func (c rolloutsService) RollBack(
 		return nil, status.Errorf(codes.NotFound, "model %q has no release %d", req.Model, req.Version)
 	}
 	before, _ := s.Release(req.Model, 0)
-	// The made function returns the release version that this call has created, or 0 if it does not
-	// exist yet.
+	// made() returns the version of the release that this rollback creates, or 0 if that release
+	// does not exist yet.
 	made := func(s *state.State) (version uint64) {
 		for _, r := range s.Releases[req.Model] {
 			if r.Version > before.Version && r.From == req.Version {
@@ -139,9 +139,9 @@ func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) 
 	}
 	nodes := c.nodeFacts(ctx, s)
 	if why := monitor.WhyNoCanaryCounts(s, r, nodes); why != "" {
-		// The nodes' serving metrics must not be shown for this canary, so keep only the number of
-		// nodes. Some metrics may have been reported anyway, either before the restriction applied
-		// or by older nodes.
+		// The serving metrics of this canary must not be shown, so keep only the number of nodes.
+		// Some nodes may have reported metrics anyway, because they run an older version or
+		// reported before the restriction applied.
 		rel.Canary.Own = &choirv1.ServingSum{Nodes: rel.Canary.Own.Nodes}
 		rel.Canary.Before = &choirv1.ServingSum{Nodes: rel.Canary.Before.Nodes}
 		rel.Canary.Objection = why + "; use --force to promote it anyway"

@@ -9,12 +9,12 @@ import (
 )
 
 // An Asynchronous strategy has no rounds. A node starts from the newest model, and the server
-// accepts the node's update whenever it arrives. The server discounts the update by its staleness,
-// which is the number of server steps since the node started. The server takes a step after every
-// Buffer updates. An asynchronous strategy may use only the delta of an update.
+// accepts the node's update whenever it arrives. The server takes a step each time its buffer of
+// updates is full. It reduces each update's weight according to its staleness, which is the number
+// of server steps since the node started. The strategy may use only the delta of an update.
 //
-// Its Server method returns ErrAsynchronous, because there is no round to combine. Like Server,
-// Arrive must give bit-identical results on every processor.
+// The strategy's Server method returns ErrAsynchronous, because there is no round to combine. The
+// Arrive method takes its place, and must likewise give bit-identical results on every processor.
 type Asynchronous interface {
 	Strategy
 	// Buffer returns the number of updates per server step, at least 1.
@@ -33,13 +33,14 @@ var ErrAsynchronous = errors.New("cannot combine updates in a round: the strateg
 // Arrival is the input and output of Asynchronous.Arrive. It summarises a full buffer of updates.
 type Arrival struct {
 	Global []float32 // the newest model; read-only
-	Next   []float32 // a copy of Global, which Arrive turns into the next model
-	Begun  []float32 // the model that the buffer's last update started from; read-only
-	// Delta is the discount-weighted mean of the deltas, in parameter units. Arrive may modify it.
+	Next   []float32 // the next model; starts as a copy of Global and is updated by Arrive
+	Begun  []float32 // the starting model of the last buffered update; read-only
+	// Delta is the mean of the updates' parameter changes, weighted by their staleness discounts.
+	// It is in the units of the parameters. The Arrive method may modify it.
 	Delta []float64
-	// Discount is the mean of the weights by which the updates were discounted for staleness. It is
-	// 1 if a robust rule is used, because each delta is then multiplied by its weight before the
-	// rule computes Delta.
+	// Discount is the mean of the updates' staleness discounts. With a robust aggregation rule it
+	// is always 1, because the discounts are then already applied to each update before Delta is
+	// computed.
 	Discount float64
 	Count    int // number of updates in the buffer
 	Fleet    int // number of nodes in the federation
@@ -52,12 +53,12 @@ func (a *Arrival) Move(rate float64, delta []float64) {
 	}
 }
 
-// discountUnit is the integer weight of a discount of 1. Discounts are multiples of 2^-16, so that
-// sums of updates stay exact.
+// discountUnit is the integer weight that represents a discount factor of 1. Discount factors are
+// rounded to multiples of 2^-16, so that sums of updates stay exact.
 const discountUnit = 1 << 16
 
-// Discounted returns a copy of the update whose weight is replaced by a discount in (0, 1]. The
-// copy shares the update's vectors.
+// Discounted returns a copy of the update whose weight represents the given discount factor, which
+// must be in (0, 1]. The copy shares its vectors with the original.
 func (u *Update) Discounted(discount float64) (*Update, error) {
 	if !(discount > 0 && discount <= 1) {
 		return nil, fmt.Errorf("discount is %v; expected more than 0 and at most 1", discount)
@@ -70,17 +71,18 @@ func (u *Update) Discounted(discount float64) (*Update, error) {
 // Buffered holds the updates for one server step of an asynchronous strategy.
 type Buffered struct {
 	Sum *Sum // sum of the buffered updates, weighted by their discounts
-	// Each holds the individual updates, sorted by node. It is required if Algorithm.Each is true.
+	// Each lists the individual updates, sorted by node. This field is required if Algorithm.Each()
+	// returns true.
 	Each  []Named
 	Begun []float32 // the model that the last update started from; read-only
 	Fleet int       // number of nodes in the federation
 	Seed  uint64    // random seed of this step, for randomised rules
 }
 
-// Arrived performs the server step of an asynchronous strategy. It computes the next model from a
-// buffer of updates that are weighted by their staleness, and returns the model in a new slice. The
-// current global model is not modified. The server's state, which initially comes from FirstState,
-// is updated in place. Arrived returns ErrServerDiverged if a result is not finite.
+// Arrived performs one server step of an asynchronous strategy. It combines the buffered updates,
+// weighted by their staleness, and returns the next model in a new slice. It does not modify the
+// current model (`global`), but it updates the server's state in place. Get the initial state from
+// FirstState. Arrived returns ErrServerDiverged if a result is not finite.
 func (a *Algorithm) Arrived(global []float32, state [][]float32, b Buffered) ([]float32, error) {
 	strategy, ok := a.Strategy.(Asynchronous)
 	s, selected := b.Sum, a.trainable(len(global))

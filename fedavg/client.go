@@ -18,11 +18,12 @@ import (
 // Client per core and uses each for many nodes in turn.
 type Client struct {
 	a *Algorithm
-	// round is the algorithm with the quantisation step sizes of the most recent update.
+	// `round` is the algorithm, configured with the quantisation step sizes that the latest update
+	// used.
 	round     *Algorithm
 	trainable trainableRanges
 	engine    trainEngine
-	// learner implements the kind of training round that produced the most recent update.
+	// `learner` is the training method that produced the latest update.
 	learner   learner
 	local     Local
 	quantised [][]int32     // the update's vectors
@@ -34,7 +35,8 @@ type Client struct {
 	saturated    int
 }
 
-// NewClient returns a client for the algorithm. The client retains a but does not modify it.
+// NewClient returns a client for the algorithm. The client keeps a reference to the algorithm but
+// does not modify it.
 func NewClient(a *Algorithm) (*Client, error) {
 	if err := a.Check(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -59,8 +61,8 @@ func NewClient(a *Algorithm) (*Client, error) {
 	return c, nil
 }
 
-// Work is one node's input for one round. The client does not modify it, except as noted for Cache
-// and Spend.
+// Work is one node's input for one round. The client does not modify it, except as described for
+// the fields Cache and Spend.
 type Work struct {
 	Global []float32   // parameters of the global model
 	Shared [][]float32 // the shared part of the server's state, as Algorithm.Shared returns it
@@ -78,14 +80,14 @@ type Work struct {
 	Cache  *Cache  // optional cache for X and Y; the client modifies it
 
 	Private  *model.Private // DP-SGD settings; nil for non-private training
-	Examples int            // with Private, a noisy example count used instead of the exact count
+	Examples int            // for DP-SGD, a noisy example count that replaces the exact count
 
-	Trainer Trainer // trains an external model; replaces X and Y
-	// Spend allows Update to overwrite Global, which saves one model-sized buffer.
+	Trainer Trainer // trains an external model; used instead of X and Y
+	// Spend allows Client.Update to overwrite the Global field, which saves one model-sized buffer.
 	//
 	// This has a side effect if the model is external and the strategy uses no extra vectors,
 	// scalars or per-node memory. Training then overwrites Local.Global and Local.Params, so the
-	// strategy must not read them after it calls Train.
+	// strategy must not read them after it calls Local.Train.
 	Spend bool
 }
 
@@ -114,13 +116,13 @@ func (c *Client) Update(ctx context.Context, w Work) (*Update, error) {
 	return u, nil
 }
 
-// Memory returns the strategy state that results from the last Update. If that update is accepted,
-// the node must save the state and pass it as Work.Memory in its next round. The client owns the
+// Memory returns the node's strategy state after the last call to Update. The client owns the
 // result, which is valid until the next call.
 //
-// The caller must copy the new state, and keep the old one until the round has closed and includes
-// this update. A late update, or one from an abandoned round, then affects neither the node's state
-// nor the server's.
+// The caller must copy this new state, and keep the old state too. If the round closes with this
+// update included, the caller must save the new state and pass it as Work.Memory in the next round.
+// Otherwise the old state still applies. This ensures that a late or abandoned update affects
+// neither the node's state nor the server's.
 func (c *Client) Memory() [][]float32 { return c.local.Memory }
 
 // Saturated returns the number of coordinates in the last Update that were outside the grid's range
@@ -132,9 +134,10 @@ func (c *Client) Saturated() int { return c.saturated }
 // uses. The client owns the result, which is valid until the next call.
 func (c *Client) Changed() []model.Range { return c.learner.changed(c) }
 
-// Personal returns the parameters of the node's personal model. It starts from the global model,
-// adapts it if the strategy implements Personal, and then fine-tunes it on the node's examples for
-// the given number of epochs. The client owns the result, which is valid until the next call.
+// Personal returns the parameters of the node's personal model. It starts from the global model. If
+// the strategy implements the [Personal] interface, the strategy adapts that model first. The model
+// is then fine-tuned on the node's examples for the given number of epochs. The client owns the
+// result, which is valid until the next call.
 func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, error) {
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err
@@ -157,7 +160,7 @@ func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, e
 	return c.trainable.merged(w.Global, l.Params), nil
 }
 
-// begin validates a node's input and prepares the Local that the strategy receives.
+// begin validates a node's input, and prepares the Local struct that is passed to the strategy.
 func (c *Client) begin(ctx context.Context, w *Work) error {
 	l, needs := &c.local, c.a.Strategy.Needs()
 	if err := c.engine.begin(w); err != nil {

@@ -25,10 +25,10 @@ var ErrTooMuch = errors.New("the sum would exceed its maximum weight or number o
 // scalars, Σ weight and the merged evaluations. Add, Sub and Merge give bit-identical results in
 // any order. A Sum is not safe for concurrent use.
 type Sum struct {
-	// Vectors holds Σ weight·q for each vector q of the updates, in steps of the quantisation grid.
-	// Magnitudes are at most Weight·MaxQ.
+	// Vectors holds the weighted sums of the updates' vectors, in steps of the quantisation grid.
+	// Each element is within ±Weight·MaxQ.
 	Vectors [][]int64
-	// Scalars is the unweighted sum of the updates' scalars. Magnitudes are at most Weight·MaxQ.
+	// Scalars is the unweighted sum of the updates' scalars. Each element is within ±Weight·MaxQ.
 	Scalars []int64
 	// Weight is the sum of the updates' weights, in [Count, MaxTotalWeight]. It is 0 in an empty
 	// sum.
@@ -45,8 +45,8 @@ type Sum struct {
 	// summed is true if vectors are added without being multiplied by the update's weight (see
 	// Shape.Summed).
 	summed bool
-	// reviewed is true if the scalars hold review statistics, which an update may omit (see
-	// Shape.Review).
+	// `reviewed` is true if Scalars holds the statistics for a recurring job's review. An update
+	// may omit these statistics (see Shape.Review).
 	reviewed bool
 }
 
@@ -217,7 +217,8 @@ func (s *Sum) sameShape(o *Sum) error {
 	return nil
 }
 
-// countsCompatible reports whether the histograms and Sums of src can be added to those of dst.
+// countsCompatible reports whether the histograms and task-specific sums of src have the right
+// lengths to be added to those of dst.
 func countsCompatible(dst, src *model.Evaluation) bool {
 	fit := func(dst, src []int64) bool { return len(src) == 0 || dst == nil || len(dst) == len(src) }
 	return len(src.Positives) == len(src.Negatives) && fit(dst.Positives, src.Positives) &&

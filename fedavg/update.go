@@ -54,13 +54,13 @@ type Update struct {
 	// that the node received. In an evaluation round, there is one for each candidate model, in
 	// order.
 	Evaluations []model.Evaluation
-	// Cut counts the coordinates in Vectors that were clamped to the quantisation grid's range.
-	// Cut.Updates is 1 if the node reports this count, and 0 otherwise.
+	// Cut counts the coordinates in Vectors that were clamped to the range of the quantisation
+	// grid. If the node does not report this count, Cut.Updates is 0; otherwise it is 1.
 	Cut    Cut
 	Sparse bool // whether to omit zeros when encoding Vectors (or Scalars, if Vectors is empty)
-	// Bits is the number of bits per coordinate in the encoding. Coordinates are encoded in whole
-	// bytes instead if Bits is 0, or if that encoding is shorter. Coordinators support this field
-	// since protocol version 3.
+	// Bits is the number of bits used to encode each coordinate. Whole bytes are used instead if
+	// Bits is 0, or if they give a shorter encoding. This field requires protocol version 3 or
+	// later.
 	Bits int
 	// Coded selects the entropy-coded, padded encoding. It overrides Sparse and Bits.
 	Coded bool

@@ -8,9 +8,9 @@ import (
 )
 
 // Evaluation holds a model's results on a set of examples, as integers that can be summed exactly
-// across nodes. The histograms count the logits of positive and negative examples by Bin. They are
-// nil if there are no examples, and for multi-class models. A NaN logit counts as infinitely wrong,
-// so that invalid outputs never improve a model's metrics.
+// across nodes. It includes two histograms of logits (see [Bin]), one for positive and one for
+// negative examples. The histograms are nil if there are no examples or the model is multi-class. A
+// NaN logit counts as infinitely wrong, so that invalid outputs never improve a model's metrics.
 type Evaluation = eval.Evaluation
 
 // Chance holds the metrics of a baseline classifier that uses only the class frequencies.

@@ -7,8 +7,8 @@ import (
 	"choir.example/simulate/partition"
 )
 
-// niidSource cites the paper and the settings that the NIID-Bench experiments on non-IID partitions
-// reproduce.
+// niidSource cites the NIID-Bench paper and lists its settings. The built-in non-IID experiments
+// reproduce that paper.
 const niidSource = "Li et al. 2022, NIID-Bench: 10 parties, 50 rounds, E = 10, B = 64, SGD of rate .01 and momentum .9; FedProx with μ = .01 of those that the paper tunes over"
 
 // niidPublished holds the Fashion-MNIST results from Table 3 of the NIID-Bench paper: accuracies

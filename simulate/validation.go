@@ -13,7 +13,7 @@ import (
 // validationSet holds one node's validation examples, with the node's feature distortion applied.
 type validationSet struct {
 	x, y []float32
-	rows []schemas.Row // rows is used instead of x if features are computed for one batch at a time.
+	rows []schemas.Row // used instead of x if features are computed one batch at a time
 	// For a recommender, this field lists the items that each example's customer already has. They
 	// are excluded from the recommendations; see task.LeaveOut.
 	has [][]int32
@@ -71,10 +71,10 @@ func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	return t.nodesByGroup(train, groups)
 }
 
-// nodesByGroup assigns validation or test rows to nodes. Each row goes to the node of a random
-// training example in the same group, where a group is a value such as an owner or a label. The
-// first argument holds the group of each training example, and the second holds the group of each
-// row.
+// nodesByGroup assigns validation or test rows to nodes. A group consists of the rows with the same
+// owner or label. Each row goes to the node that has a randomly chosen training example of the
+// row's group. `train` holds the group of each training example, and `groups` holds the group of
+// each row to assign.
 func (t *trial) nodesByGroup(train, groups []int32) []int {
 	holders, all := map[int32][]int{}, []int(nil)
 	for node, part := range t.parts {

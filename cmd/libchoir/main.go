@@ -85,8 +85,7 @@ func callGuarded(texts args, f func([]string) (string, error)) (_ string, err er
 	return f(copies)
 }
 
-// call calls f with Go copies of the C strings, for a function f that returns only an error. It
-// stores any error message in *out and returns the matching result code.
+// call is like callWithResult, for a function f that returns only an error.
 func call(out **C.char, texts args, f func([]string) error) C.choir_result {
 	return callWithResult(out, texts, func(s []string) (string, error) { return "", f(s) })
 }
@@ -115,8 +114,8 @@ func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_
 //export choir_close
 func choir_close(node C.choir_node, out **C.char) C.choir_result {
 	n := nodeByHandle(node)
-	// Delete the handle only if it is known. Another thread may be opening a node under an unknown
-	// handle, and deleting that handle could remove the new node.
+	// Delete the handle only if it belongs to an open node. Another thread may be about to assign
+	// an unused handle to a new node, and deleting the handle could then remove that node.
 	if n != nil {
 		defer nodes.Delete(node)
 	}

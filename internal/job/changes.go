@@ -45,8 +45,8 @@ func Changes(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	return all, err
 }
 
-// formatDuration describes the time limit of a job's rounds. A job that does not set duration has a
-// flexible limit, and the text then gives its maximum, such as "up to 2h0m0s".
+// formatDuration describes the time limit of a job's rounds. If the job has no `duration` setting,
+// the limit is flexible. The text then gives its maximum, such as "up to 2h0m0s".
 func formatDuration(spec *choirv1.JobSpec) string {
 	if spec.LongestMs > 0 {
 		return "up to " + fromMilliseconds(spec.LongestMs).String()
@@ -54,8 +54,8 @@ func formatDuration(spec *choirv1.JobSpec) string {
 	return fromMilliseconds(spec.DurationMs).String()
 }
 
-// SettingsChanges is like Changes but ignores the files that a job refers to (schema, validation
-// and public).
+// SettingsChanges is like [Changes], but it ignores the files named by the job's `schema`,
+// `validation` and `public` settings.
 func SettingsChanges(from, to *choirv1.JobSpec) ([]*choirv1.JobChange, error) {
 	was, err := FromSpec(from)
 	if err != nil {
@@ -105,8 +105,8 @@ func formatValue(value any) string {
 	v := reflect.ValueOf(value)
 	switch v.Kind() {
 	case reflect.String, reflect.Slice, reflect.Map, reflect.Pointer,
-		// An int setting with the value 0, such as epochs: 0, is not set, so it is also shown as
-		// "none".
+		// For an integer setting such as `epochs`, 0 means that it is not set. Show that as "none"
+		// too.
 		reflect.Int:
 		if v.IsZero() {
 			return "none"

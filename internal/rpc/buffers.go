@@ -14,12 +14,12 @@ type bufferPool []*sizeClass
 
 type sizeClass struct {
 	size int
-	free sync.Pool // holds *[]byte values whose capacity is size
+	free sync.Pool // unused buffers of this size, stored as *[]byte
 }
 
-// newBufferPool returns a pool with buffers of several sizes. The sizes fit small messages, HTTP/2
-// frames, a connection's read and write buffers, and messages with ChunkBytes or half as many bytes
-// of data. The last two sizes include 4 KiB for the rest of the message.
+// newBufferPool returns a pool with buffers of several sizes. The sizes suit small messages, HTTP/2
+// frames, a connection's read and write buffers, half chunks and full chunks (see ChunkBytes). The
+// two chunk sizes include an extra 4 KiB for the rest of the message.
 func newBufferPool() bufferPool {
 	var b bufferPool
 	for _, size := range []int{1 << 10, 4 << 10, 16 << 10, 32 << 10, ChunkBytes/2 + 4<<10,

@@ -9,9 +9,9 @@ import (
 	"choir.example/model"
 )
 
-// features emits the first part of the C function predict, which reads the input struct like
-// Schema.ReadInputs and computes features like Statistics.RowFeatures. It also emits the C function
-// clear.
+// features emits the first part of the C function predict(). That part reads the input struct and
+// computes the features; it mirrors Schema.ReadInputs and Statistics.RowFeatures. The method also
+// emits the C function clear(), which sets all inputs to missing.
 func (p *program) features(m *model.Model, fields []field) vector {
 	p.functions.WriteString("void $clear($input *in) {\n")
 	p.emit("$notes notes;\nnotes.missing = notes.replaced = notes.refused = 0;")
@@ -41,8 +41,8 @@ func (p *program) features(m *model.Model, fields []field) vector {
 	return x
 }
 
-// read returns C code that calls the named routine to read this field from the input struct. The
-// second argument is extra C text to append to the call's argument list.
+// read returns C code that calls the named routine to read this field from the input struct. `more`
+// is C text to append to the call's arguments.
 func (f field) read(routine, more string) string {
 	required := 0
 	if f.Required {
@@ -51,8 +51,8 @@ func (f field) read(routine, more string) string {
 	return fmt.Sprintf("$%s(&notes, %d, in->%s%s)", routine, required, f.member, more)
 }
 
-// number emits the code for a numeric column's features, and marks the features that are always
-// zero.
+// number emits the C code that computes a numeric column's features. In `zero`, it marks the
+// features that are always 0.
 func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool) {
 	value := f.read("number", ", "+p.doubles(f.Min, f.Max))
 	pieces := schemas.PiecesOf(t, f.index)

@@ -10,12 +10,13 @@ type Taps struct {
 	Rows, Columns     int // window size in pixels
 	Step              int // distance between windows
 	Width             int // distance between rows of the image
-	WeightColumn      int // distance between weight columns; weight rows are Channels apart
+	// distance between columns of the weights; the distance between their rows equals Channels
+	WeightColumn int
 }
 
-// Depthwise writes one output pixel per window, computing act(bias + Σ pixel·weight) separately for
-// each channel. src starts at the first pixel of the first window, and weights starts at that
-// pixel's weights.
+// Depthwise computes a depthwise convolution for one row of windows. It writes one output pixel per
+// window, computing act(bias + Σ pixel·weight) separately for each channel. `src` must start at the
+// first pixel of the first window, and `weights` at the weights for that pixel.
 func Depthwise(dst, src, weights, bias []float32, t Taps, act Activation) {
 	t.check(len(dst), len(src), len(weights), len(bias))
 	dst = dst[:t.Windows*t.Channels]

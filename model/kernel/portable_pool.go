@@ -22,9 +22,9 @@ func routePoolGo(dst, grad, src, top []float32, p Pool, add bool) {
 	})
 }
 
-// each iterates over the pooling windows. For every window, it calls first() once, with the offset
-// of the window's top left pixel. It then calls tap() with the offset of every pixel in the window.
-// Both callbacks also receive the window's offset in the pooled output.
+// each iterates over the pooling windows. For every window, it calls first() with the top left
+// pixel, and then tap() with every pixel. Both callbacks receive two offsets: that of the window in
+// the output, and that of the pixel in the input.
 func (p Pool) each(first, tap func(window, at int)) {
 	for x := range p.Columns {
 		first(x*p.Channels, x*p.Step)
@@ -40,8 +40,8 @@ func maximumGo(dst, x, y []float32) {
 	x, y = x[:len(dst)], y[:len(dst)]
 	for i, v := range x {
 		largest := math.Float32bits(v)
-		// The code assigns the float's bits rather than the float, because a choice between two
-		// integers compiles without a branch.
+		// Select between the floats' bit patterns, not the floats themselves, because a choice
+		// between two integers compiles without a branch.
 		if w := y[i]; w > v || w != w {
 			largest = math.Float32bits(w)
 		}

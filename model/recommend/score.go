@@ -11,10 +11,10 @@ import (
 // ErrNotAll is returned for an architecture that cannot score all items at once.
 var ErrNotAll = errors.New("the architecture cannot score all items at once")
 
-// Scorer scores all items for a user, although the network was trained on only a few items per
-// example. If the training examples came from [Pairs], the network is run once per item. If they
-// came from [Ranked], the Scorer compiles a wider network with the same parameters, which reads all
-// items in one example.
+// Scorer scores all items for a user, using a network that was trained on only a few items per
+// example. If the training examples came from [Pairs], the Scorer runs the network once per item.
+// If they came from [Ranked], it compiles a wider network that has the same parameters and reads
+// all items at once.
 type Scorer struct {
 	pairs   bool
 	items   int

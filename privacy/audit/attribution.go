@@ -36,8 +36,8 @@ func (r *Acted) visit(v visitor) {
 func (*Acted) Kind() Kind { return KindActed }
 
 // IsAct reports whether a record describes an action that only a person can take, such as
-// submitting a job. The before argument is the preceding record. It matters when an officer halts a
-// job: the "stop" record that directly follows is part of the halt, and not a separate action.
+// submitting a job. `before` is the preceding record in the log. It is needed because an officer's
+// decision to halt a job is directly followed by a "stop" record, which is not a separate action.
 func IsAct(before, record Record) bool {
 	switch r := record.(type) {
 	case *TokenCreated, *TokenRevoked, *NodeRevoked, *PersonRevoked, *OfficerAdmitted,
@@ -101,9 +101,9 @@ func (h *history) attribute(r *Acted) error {
 	return nil
 }
 
-// checkPerson checks who caused a record. If the preceding record is an Acted record, the person
-// named in it must be able to cause r. Otherwise, r must be a record that needs no such
-// attribution.
+// checkPerson checks who caused record r. If r follows a record that names a person (type Acted),
+// that person must be able to cause r. Otherwise, r must not be an action that requires a named
+// person.
 func (h *history) checkPerson(r Record) error {
 	if a, ok := h.previous.(*Acted); ok {
 		if err := a.Check(r); err != nil {
@@ -116,8 +116,8 @@ func (h *history) checkPerson(r Record) error {
 	return nil
 }
 
-// Holder is a log record that names the person whose certificate was revoked. It follows a
-// PersonRevoked record if the operator supplied the certificate itself.
+// Holder is a log record that names the person whose certificate was revoked. It is written after
+// the PersonRevoked record, but only if the operator supplied the certificate when revoking it.
 type Holder struct {
 	Name, Role  string
 	Certificate []byte // the revoked certificate, DER-encoded

@@ -9,8 +9,8 @@ type Baseline struct {
 	Job     string
 	Model   string
 	Version uint64
-	// Start is the digest of the release's model if the run starts training from that model. It is
-	// zero if the job continues from its own model.
+	// Start is the digest of the baseline release's model, if the run starts training from that
+	// model. It is zero if the job continues from its own model.
 	Start [32]byte
 }
 

@@ -36,8 +36,8 @@ type Lineage struct {
 	rollbacks map[releaseKey]uint64 // the earlier version that each rollback restores
 	weights   weightsIndex
 	all       []*ancestor // in log order
-	// files holds the model files that operators supplied and whose weights match no earlier model
-	// in the log.
+	// `files` holds the operator-supplied model files whose weights match no earlier model in the
+	// log.
 	files  []*ancestor
 	models map[jobModel]*ancestor
 }
@@ -54,23 +54,23 @@ type ancestor struct {
 	round  uint64
 	day    dp.Day   // day on which the round closed
 	nodes  []string // nodes whose updates produced the model
-	// given is set if the job received this model as its initial model. It is nil if a round
+	// `given` is set if this model was supplied as the job's initial model. It is nil if a round
 	// produced the model.
 	given  *StartModel
 	origin *Origin // set if the supplied file has the weights of an earlier model in the log
 
 	initial  bool // true for the untrained model that a statistics round produced
 	released bool
-	// unknown is true if someone could have downloaded this model or one of its variants, but the
-	// log has no digest of that file's weights. Copies of the model then cannot be recognised.
+	// `unknown` is true if copies of this model cannot be recognised. That happens if the model or
+	// one of its variants was available for download, but the log has no digest of its weights.
 	unknown bool
 }
 
 // Origin identifies where a model file supplied by an operator came from. It is the first release
 // or round in the log that has the same weights as the file.
 type Origin struct {
-	// Release is nil if the weights match the model of a round that had not been released when the
-	// file was supplied.
+	// Release is the release with the same weights as the supplied file. It is nil if the file
+	// instead matches a round's model that had not yet been released.
 	Release *Released
 	Variant string // name of the variant of Release
 	Job     string
@@ -94,8 +94,8 @@ type lineageReader struct {
 	// the weights.
 	origins map[[32]byte]*Origin
 	latest  map[string]*ancestor // the newest model of each job
-	// starts holds, for each job, the digest of the model that initialised its latest run from
-	// scratch (RunPlanned.Start).
+	// `starts` maps each job to the digest of the initial model of its latest run from scratch (see
+	// RunPlanned.Start).
 	starts map[string][32]byte
 	open   map[string]*ancestor // each job's open round
 }
@@ -193,8 +193,8 @@ func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 		a.parent = l.latest[a.job]
 	}
 	l.keep(blob, a)
-	// Every job with the same seed may produce the same untrained model. It is therefore not
-	// recorded as the origin of later files with the same weights.
+	// Do not record an untrained model as the origin of later files with the same weights. Any job
+	// with the same seed could have produced that model.
 	if a.initial {
 		return
 	}
@@ -250,10 +250,10 @@ func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	}
 }
 
-// mayBeCopyOf takes a model file that an operator supplied and whose origin is unknown. It yields
-// the earlier models of which the file could be a copy. That is possible whenever the log lacks the
-// digest of the weights of either the file or the earlier model. For any other argument, it yields
-// nothing.
+// mayBeCopyOf yields the earlier models of which an operator-supplied file could be a copy. A model
+// qualifies if its weights cannot be compared with the file's, because the log lacks one of the two
+// digests. mayBeCopyOf yields nothing if `file` was not supplied by an operator, or if its origin
+// is known.
 func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 	return func(yield func(*ancestor) bool) {
 		if file == nil || file.given == nil || file.parent != nil {
@@ -279,8 +279,8 @@ type Training struct {
 	Job string
 	// Rounds lists the contributing rounds in ascending order. The first may be a statistics round.
 	Rounds   []uint64
-	From, To dp.Day         // days on which the first and the last of Rounds closed
-	Nodes    map[string]int // number of Rounds that each node contributed to
+	From, To dp.Day         // days on which the first and the last contributing round closed
+	Nodes    map[string]int // for each node, the number of these rounds that it contributed to
 	Start    *StartModel    // the initial release or file; nil for a randomly initialised model
 	// Origin is the earlier release or round with the same weights as the job's initial file. It is
 	// nil if none is known.
@@ -320,7 +320,7 @@ type Contribution struct {
 	Day   dp.Day // day on which the round closed
 }
 
-// Learnt is a release that was trained on a given node's data.
+// Learnt describes a release that was trained on a given node's data.
 type Learnt struct {
 	*Released
 	// Jobs holds the node's last contributing round in each job, keyed by job name. Several
@@ -332,12 +332,14 @@ type Learnt struct {
 // other releases and copies.
 func (l *Lineage) LearntFrom(node string) []Learnt { return l.Taught(node).Releases }
 
-// Taught lists the releases that were trained on one node's data.
+// Taught is the result of [Lineage.Taught]. It lists the releases that were trained on one node's
+// data.
 type Taught struct {
 	Releases []Learnt
-	// Doubtful lists releases that may have been trained on the node's data. Each derives from a
-	// file that an operator supplied, and that file may be a copy of an earlier model. The Jobs
-	// field of each element holds the node's contributions to those earlier models.
+	// Doubtful lists the releases that may have been trained on the node's data. Each of them
+	// derives from a model file that an operator supplied, and that file may be a copy of an
+	// earlier model. For these releases, the Jobs field holds the node's contributions to the
+	// earlier models.
 	Doubtful []Learnt
 
 	lineage *Lineage

@@ -1,6 +1,6 @@
 package audit
 
-// JobControlled actions that let a recurring job recover from a failed run.
+// These values of JobControlled.Action record how a recurring job recovers from a failed run.
 const (
 	// ActionFail records that a run failed. The job is then idle until it retries the run or starts
 	// a new one.
@@ -30,16 +30,15 @@ func (j *jobHistory) retry() bool {
 }
 
 // dropFailedRun discards a failed run before a new run starts, and reports whether there was one.
-// It clears the strategy state. If the failed run abandoned a round, the new run starts at the next
-// round number. The exception is round 0: it is repeated if the job has not yet computed its
-// statistics.
+// It clears the strategy state. If the failed run abandoned a round, the new run skips that round
+// number. However, round 0 is repeated if the job still has no column statistics.
 func (j *jobHistory) dropFailedRun() bool {
 	if !j.failed {
 		return false
 	}
 	j.strategy = [32]byte{}
-	// Derive the next round number from the last round that was opened. The failed run may have
-	// advanced j.next without opening a round.
+	// Derive the next round number from the last round that was opened. Do not rely on j.next,
+	// because the failed run may have advanced it without opening a round.
 	switch {
 	case j.last != nil && (j.last.Round > 0 || j.hasStatistics):
 		j.next, j.lastAttempt = j.last.Round+1, 0

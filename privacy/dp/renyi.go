@@ -57,8 +57,9 @@ func divergence(sigma, q, alpha float64) float64 {
 	default:
 		logMoment = logMomentFraction(sigma, q, alpha)
 	}
-	// Add a safety margin for round-off. A relative margin is not enough, because the moment is
-	// often close to 1, and its logarithm is then near 0 but still has an absolute error.
+	// Add a safety margin for round-off error. The margin needs an absolute part as well as a
+	// relative one. The moment is often close to 1, so its logarithm is near 0, but the logarithm's
+	// error does not shrink with it.
 	logMoment = max(logMoment, 0)*(1+roundOffMargin) + alpha*4e-15
 	return min(logMoment/(alpha-1), unsampled)
 }

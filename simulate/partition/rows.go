@@ -6,10 +6,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Rows gives each node the rows of one group, in order of group number. If there are fewer nodes
-// than groups, groups are merged; if there are more, the largest groups are split. Both choices are
-// random and depend on seed. Every row goes to exactly one node. nodes must be between 1 and
-// len(rows).
+// Rows divides rows among nodes, given the group number of each row. Each node gets one group, in
+// order of group number. If there are fewer nodes than groups, groups are merged; if there are
+// more, the largest groups are split. Merging and splitting are random and depend on the seed.
+// Every row goes to exactly one node. The number of nodes must be between 1 and len(rows).
 func Rows(rows []schemas.Row, groups []int, nodes int, seed uint64) [][]schemas.Row {
 	of := make([]int32, len(rows))
 	for i, g := range groups {

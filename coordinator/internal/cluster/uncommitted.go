@@ -10,9 +10,10 @@ import (
 )
 
 // StateOfWholeLog returns the state that results from applying all entries in this replica's log,
-// including uncommitted entries. It does not change the replica's own state. It is used for backups
-// when a majority of the coordinators is down. A replica that restarts in that situation applies
-// nothing after its last snapshot, so its own state lacks the latest changes.
+// including uncommitted ones. It does not change the replica's own state.
+//
+// Backups use it when a majority of the coordinators is down. A replica that restarts without a
+// majority only loads its last snapshot, so its own state lacks the latest changes.
 func (r *Replica) StateOfWholeLog() (*state.State, error) {
 	first, err := r.RaftLog.FirstIndex()
 	if err != nil {

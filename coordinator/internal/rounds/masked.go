@@ -73,8 +73,9 @@ func (m maskedAggregation) gatherStep(
 		}
 	}
 	switch {
-	// The nodes sent their secret shares during the previous round, so the other coordinators only
-	// need to relay them to the leader. Use a short timeout, and do not record response times.
+	// The nodes already sent their secret shares during the previous round. This step only waits
+	// for the other coordinators to relay them to the leader. Use a short timeout, and do not
+	// record response times.
 	case r.Adopted() && q.step == stepShares:
 		q.fresh, q.timeout = false, wrongShareGrace+time.Duration(len(q.nodes))*presence.NodeLoad
 	case r.Adopted() && q.step == stepInput:
@@ -97,8 +98,8 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 			refuses := m.presence.Declines.DeclinedFunc(m.Replica.State(), attempt.Of(m.key()), nil)
 			nodes := m.announcedKeys(r, refuses)
 			if len(nodes) < minCohort || enough && len(nodes) < int(r.Goal) {
-				// Too few nodes have sent their keys for the wait to end, so skip the expensive
-				// work of forming groups.
+				// Too few nodes have sent their keys, so the wait must continue. Do not form groups
+				// yet, because that is expensive.
 				return pending, enough
 			}
 			k := m.formGroups(m.setup.work, nodes)
@@ -133,7 +134,7 @@ func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error 
 }
 
 // announcedKeys returns the public keys that the round's nodes have sent to the leader so far. It
-// skips the nodes for which the lost function returns true.
+// skips a node if lost(node) is true.
 func (m maskedAggregation) announcedKeys(
 	r *state.Round, lost func(string) bool,
 ) (nodes []*secagg.Announcement) {
@@ -164,7 +165,7 @@ func firstLeftOut(nodes []secagg.LeftOut) string {
 	return fmt.Sprintf(" (%d excluded; %s: %s)", len(nodes), nodes[0].Name, nodes[0].Reason)
 }
 
-// groupsOf returns the FixGroups command that describes the groups in k.
+// groupsOf returns the Raft command that records the masking groups in k.
 func groupsOf(r *state.Round, k fixedKeys) *choirv1.FixGroups {
 	c := &choirv1.FixGroups{Unit: int64(k.roster.Unit), GroupOf: make([]uint32, len(r.Cohort))}
 	for number, g := range k.roster.Groups {
@@ -215,9 +216,9 @@ func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error
 	return err
 }
 
-// completeGroups returns each group's messages for the current step, and the total number of
-// messages returned. A group's entry is nil if too few of its members have responded. Messages from
-// nodes for which the lost function returns true are ignored.
+// completeGroups returns each group's messages for the current step, and the total number of these
+// messages. A group's entry is nil if too few of its members have responded. A node's message is
+// ignored if lost(node) is true.
 func (m maskedAggregation) completeGroups(
 	r *state.Round, lost func(string) bool,
 ) (groups []secagg.Messages, n int) {
@@ -325,10 +326,9 @@ func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 	return needs
 }
 
-// gatherGroups waits until each group has the number of responses given in needs. It stops waiting
-// for a group that can no longer reach that number. Up to the step in which nodes upload their
-// updates, it also waits for slower members beyond that number, because each of them would add an
-// update to the sum.
+// gatherGroups waits until each group i has sent needs[i] responses. It gives up on a group that
+// can no longer reach that number. Until the nodes have uploaded their updates, it also waits for a
+// group's remaining members, because each of them can still add an update to the sum.
 func (m maskedAggregation) gatherGroups(
 	ctx context.Context, r *state.Round, needs []int, limit time.Duration,
 ) (gatherResult, error) {
@@ -340,9 +340,9 @@ func (m maskedAggregation) gatherGroups(
 		}
 	}
 	q.evaluate = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
-		// The job's status lists the nodes that delay the round. The missing variable collects the
-		// nodes that have not responded in groups that can still succeed. The lost variable
-		// collects the nodes that have dropped out of groups that cannot.
+		// Collect the nodes that delay the round, so that the job's status can list them. For
+		// groups that can still succeed, `missing` holds the members that have not responded. For
+		// the other groups, `lost` holds the members that have dropped out.
 		var missing, lost []string
 		enough = true
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
@@ -378,9 +378,9 @@ func setOf(names []string) map[string]bool {
 }
 
 // tooFewBeforeCharge returns the error that abandons a masked attempt because too few nodes
-// responded. It is used before the attempt has been charged to the privacy budget. If the round
-// requires complete fixed sets, the job must wait for the missing members, so the attempt does not
-// count towards max_attempts.
+// responded. Use it only before the attempt has spent any privacy budget. If the round needs every
+// member of its fixed sets, the job waits for the missing members, and the attempt does not count
+// towards the max_attempts limit.
 func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
 	err := m.tooFewError(ctx, have+m.missingClause())
 	if len(m.fixedSets()) > 0 {

@@ -16,8 +16,8 @@ import (
 
 // Error describes an invalid setting.
 type Error struct {
-	// Path is the setting's keys from the top of the file, joined by dots. The key of a list item
-	// is its zero-based index.
+	// Path locates the setting in the file. It consists of the nested keys, joined by dots. A list
+	// item is identified by its zero-based index.
 	Path string
 	Name string // start of the error text, which names the setting; may be empty
 	Err  error  // rest of the error text
@@ -49,8 +49,8 @@ func formatNumber(x float64) string {
 	return strconv.FormatFloat(x, 'g', -1, 64)
 }
 
-// In prefixes both the path and the text of a setting error with the section that contains the
-// setting. It returns nil if err is nil.
+// In adds the name of the enclosing section to a setting error. It prepends the name to both the
+// error's Path and its text. It returns nil if err is nil.
 func In(section string, err error) error {
 	if err == nil {
 		return nil
@@ -59,8 +59,8 @@ func In(section string, err error) error {
 		fmt.Errorf(": %w", err)}
 }
 
-// At prefixes the path of a setting error with the section that contains the setting. Unlike In, it
-// leaves the error text unchanged. It returns nil if err is nil.
+// At prepends the name of the enclosing section to the Path of a setting error. Unlike [In], it
+// leaves the error's text unchanged. It returns nil if err is nil.
 func At(section string, err error) error {
 	if err == nil {
 		return nil

@@ -70,11 +70,10 @@ func FlagText(name, value string) string {
 }
 
 // OddForms holds the format options of a single file that was written differently from the table's
-// earlier files. The table's Dialect switches to these options only if the next file uses them too.
-// A field is empty if the most recent file that used the option agreed with the Dialect.
+// earlier files. The table's saved [Dialect] switches to these options only if the next file uses
+// them too. A field is empty if there is no such difference for its option.
 type OddForms struct {
-	// Separator is the field separator of the file whose differing number format is recorded in
-	// Numbers.
+	// Separator is the field separator of the file that used the number format below (Numbers).
 	Separator string `json:"separator,omitempty"`
 	Numbers   string `json:"numbers,omitempty"`
 	Dates     string `json:"dates,omitempty"`
@@ -141,14 +140,14 @@ func (d Dialect) conflictNote(earlier Dialect) string {
 		d.Odd)
 }
 
-// Layout describes the format of a data file, such as its header, separator and encoding. An Excel
-// workbook or a Parquet file has no such CSV options. For those files, Layout holds the CSV format
-// that their users are likely to expect.
+// Layout describes the format of a data file, such as its header, separator and encoding. Excel
+// workbooks and Parquet files have no separator or encoding. For them, Layout describes the CSV
+// format that their users are likely to expect.
 type Layout struct {
 	JSON         bool     // each row is an object, and there is no header
 	Header       []string // column names as written in the file
 	Separator    byte
-	Declared     bool // a first line such as sep=; names the separator
+	Declared     bool // the file declares its separator in a first line such as "sep=;"
 	DecimalComma bool
 	CRLF         bool
 	Mark         bool // the file starts with a byte-order mark

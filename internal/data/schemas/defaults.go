@@ -1,10 +1,14 @@
 package schemas
 
-// Complete fills in the defaults that a hand-written schema may omit: the range of listed or hashed
-// ids, the kind and categories of a column derived from the time, the kind of a key or owner
-// column, and the pixel columns of an image. It also normalises names and categories to Unicode
-// NFC, like the values read from files. It does not correct explicit settings; use Validate to
-// check them.
+// Complete fills in the defaults that a hand-written schema may omit:
+//
+//   - the range of an id column whose ids are listed or hashed
+//   - the kind and categories of a column that is derived from the time
+//   - the kind of a key or owner column
+//   - the pixel columns of an image
+//
+// It also normalises names and categories to Unicode NFC, to match the values read from files. It
+// does not correct explicit settings; use Validate to check them.
 func (s *Schema) Complete() {
 	for _, word := range []*string{&s.Name, &s.Unit, &s.Label} {
 		*word = Composed(*word)

@@ -5,23 +5,24 @@ import "slices"
 // Seen summarises the distribution of one column, as recorded in the statistics.
 type Seen struct {
 	Values int64 // number of non-missing values; 0 for kinds without statistics, such as ids
-	// Shares holds the fraction of the values in each category, or the fractions of false and true.
-	// It is nil for other kinds, and for a category label with standard inputs.
+	// Shares holds the fraction of the values in each category. For a boolean column, it holds the
+	// fractions of false and true. It is nil for other kinds of column. It is also nil for a
+	// categorical label if the schema uses InputsStandard.
 	Shares []float64
 
-	// The remaining fields apply to numeric columns. For a LongTail column, Mean and Variance are
-	// those of log(1+x). Grain and Blur are the fixed-point rounding errors of Mean and Variance
-	// respectively.
+	// The remaining fields apply to numeric columns. If a column is marked LongTail, Mean and
+	// Variance describe log(1+x) instead of x. The statistics use fixed-point numbers: Grain is the
+	// resulting rounding error of Mean, and Blur is that of Variance.
 	Mean, Variance, Grain, Blur float64
 	AtMin                       float64 // fraction of the values that equal the column's minimum
-	// Quantiles is nil unless the inputs are piecewise or bins. Models cannot distinguish values
-	// below the first quantile, or values above the last.
+	// Quantiles is set only if the schema uses InputsPiecewise or InputsBins. A model cannot
+	// distinguish between values below the first quantile, or between values above the last.
 	Quantiles []Quantile
 }
 
-// Quantile describes the edge of a bin or ramp. At is the fraction of values equal to Value, and
-// Above is the fraction between Value and the next edge. For the first edge, At includes smaller
-// values.
+// Quantile describes one edge between the intervals into which a numeric column is divided. `Value`
+// is the position of the edge. `At` is the fraction of the column's values that equal it; for the
+// first edge, this includes smaller values. `Above` is the fraction between this edge and the next.
 type Quantile struct{ Value, At, Above float64 }
 
 // Seen returns a summary of the distribution of column i of the schema.
@@ -50,7 +51,8 @@ func (t *Statistics) Seen(i int) Seen {
 	return Seen{Values: cs.values, Shares: slices.Clone(cs.shares)}
 }
 
-// seenIn computes the summary of a numeric column from its four sums.
+// seenIn summarises a numeric column from its four totals: the number of values, the number of
+// values at the minimum, the sum, and the sum of squares.
 func (c *Column) seenIn(sums []int64) Seen {
 	low, n := c.transform(c.Min), float64(max(sums[0], 1))
 	span := c.transform(c.Max) - low
@@ -60,7 +62,7 @@ func (c *Column) seenIn(sums []int64) Seen {
 		Grain:    span / StatGrid, Blur: resolution * span * span}
 }
 
-// quantiles returns the edges as Quantiles. It returns nil if p is nil.
+// quantiles returns one Quantile for each edge in p.Edges. It returns nil if p is nil.
 func (p *Pieces) quantiles() (all []Quantile) {
 	for k := 0; p != nil && k < len(p.Edges); k++ {
 		all = append(all, Quantile{p.Origin + float64(p.Edges[k]), float64(p.shares[2*k]),

@@ -6,8 +6,8 @@ import (
 )
 
 // A step size is the distance between neighbouring values of a quantisation grid. Nodes and
-// coordinators exchange it as a small integer e, called a step, which represents the size 2^(e/4).
-// Every processor then derives the same floating-point value:
+// coordinators send it as a small integer e, the step exponent, which represents the size 2^(e/4).
+// This ensures that every processor derives the same floating-point grid:
 //
 //	grid := codec.Grid{Range: intcodec.StepSize(e) * codec.MaxQ}
 
@@ -20,8 +20,9 @@ const (
 	CoarsestStep = 8 * StepsPerOctave
 )
 
-// FirstStep is the step exponent used before any updates have been seen. Its step size is about
-// 4e-6, which is negligible for a parameter, and its grid covers ±32.
+// FirstStep is the step exponent to use before any updates have been seen. It gives a quantisation
+// grid with a range of ±32 and a step size of about 4e-6. A change of that size is negligible for a
+// model parameter.
 const FirstStep = -18 * StepsPerOctave
 
 // Limits on how much a step exponent may change between consecutive rounds. They do not apply to
@@ -48,13 +49,13 @@ func StepAtMost(size float64) int32 {
 	return e
 }
 
-// NearestStep returns the step exponent whose step size is closest to size on a logarithmic scale.
-// 1.0905 is 2^(1/8), half a step on a logarithmic scale
+// NearestStep returns the step exponent whose step size is closest to the given size on a
+// logarithmic scale. The factor 1.0905 is 2^(1/8), which is half a step on that scale.
 func NearestStep(size float64) int32 { return StepAtMost(size * 1.0905) }
 
-// CheckStep validates a round's step exponents (next) against those of the previous round (before).
-// It returns an error if an exponent is out of range or has changed too much. If the previous round
-// used FirstStep, pass an empty slice as the first argument.
+// CheckStep validates a round's step exponents (`next`) against those of the previous round
+// (`before`). It returns an error if an exponent is out of range or has changed too much. If the
+// previous round used FirstStep, `before` should be empty.
 func CheckStep(before, next []int32) error {
 	if len(before) > 0 && len(next) != len(before) {
 		return fmt.Errorf("got %d step sizes, but the previous round had %d", len(next), len(before))

@@ -13,14 +13,14 @@ import (
 
 // A model in choir's native format has exactly one canonical file. Float tensors precede byte
 // tensors, and each group is sorted by name. Frozen tensors come last in their group, so that a
-// node can omit them from a download. The metadata holds the model's description under Key, and a
-// format entry for PyTorch.
+// node can omit them from a download. The metadata has two entries: the model's description, and a
+// "format" entry for PyTorch.
 
 // Key is the metadata key of a model's description.
 const Key = "choir"
 
 // Encode returns the canonical file for a model description and its tensors. It sorts the slice of
-// tensors in place. frozen lists the names of the frozen tensors.
+// tensors in place. `frozen` lists the names of the tensors that are not trained.
 func Encode(description string, all []Tensor, frozen ...string) ([]byte, error) {
 	parts, err := canonical(description, all, frozen)
 	return bytes.Join(parts, nil), err

@@ -5,13 +5,15 @@ import (
 	"slices"
 )
 
-// HideNodes removes details that could identify a single node from a masked job's review. It is
-// called before the review is written to the log and shown in the job status. r may be nil.
+// HideNodes takes the review of a masked job and removes details that could identify a single node.
+// It is called before the review is written to the log and shown in the job status. r may be nil.
 //
-// Out-of-range values can all come from one node, for example one that records amounts in cents.
-// HideNodes therefore keeps only the largest count of such values, and removes the name of its
-// column. It also rounds Model.WorseRows: up to the number of compared rows if it is more than half
-// of them, and otherwise down to 0.
+// A column's out-of-range values can all come from one node, for example one that records amounts
+// in cents. HideNodes therefore keeps only the largest count of such values, without the column's
+// name.
+//
+// It also rounds each model's WorseRows count. A count above half of the compared rows becomes the
+// number of compared rows. Any other count becomes 0.
 func (r *Review) HideNodes() {
 	if r == nil {
 		return

@@ -5,14 +5,14 @@ package review
 type Memory struct {
 	Run // Run is the outcome of the latest run whose models were evaluated by enough nodes.
 
-	// ServedRows is the current number of rows in the range that the served release was trained on.
-	// It grows as new rows arrive. AnewRows is the value that ServedRows had when a model was last
+	// ServedRows counts the rows in the range that the served release was trained on, including
+	// rows that have arrived since. AnewRows is the value of that count when a model was last
 	// trained from scratch.
 	ServedRows, AnewRows int64 `json:",omitempty"`
 	SinceAnew            int   `json:",omitempty"` // runs since the last training from scratch
 
-	// Renewal is the outcome of the last trial that recomputed the column statistics. Window is the
-	// outcome of the last trial that trained on a different range of rows.
+	// These fields hold the outcome of the last trial of each kind. A Renewal trial recomputes the
+	// column statistics. A Window trial trains on a different range of rows.
 	Renewal, Window Tried `json:",omitzero"`
 }
 
@@ -30,7 +30,7 @@ type Run struct {
 
 // Tried records the outcome of a trial.
 type Tried struct {
-	Lost  bool  `json:",omitempty"` // true if the trial released nothing, or failed
+	Lost  bool  `json:",omitempty"` // true if the trial failed or produced no release
 	Rows  int64 `json:",omitempty"` // number of rows on the nodes when the trial started
 	Since int   `json:",omitempty"` // number of scheduled runs completed since the trial
 }

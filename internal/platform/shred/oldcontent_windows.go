@@ -37,8 +37,8 @@ func Sweep(path string) error {
 	} else if err != nil {
 		return err
 	}
-	// The crash may have happened before the key file was replaced. The link then still points to
-	// the keys that are in use, so remove it without overwriting its content.
+	// The crash may have happened before the key file was replaced. In that case the hard link
+	// still points to the keys that are in use. Remove the link, but do not overwrite those keys.
 	now, unread := os.ReadFile(path)
 	if unread != nil || string(old) == string(now) {
 		return os.Remove(linkOf(path))

@@ -34,10 +34,10 @@ var (
 	// least two, because a single one, such as u1234, is more likely an identifier that a user
 	// chose.
 	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
-	// word matches one word of a message, which Show then tries to decode. A whole path, URL or
-	// KEY=VALUE pair counts as one word, so that Show leaves it unchanged. A preceding "name: " is
-	// part of the word for the same reason: a schema file must contain the identifier, not the
-	// decoded name.
+	// `word` matches one word of a message, which Show then tries to decode. A whole path, URL or
+	// KEY=VALUE pair counts as one word, so that Show leaves it unchanged. So does a schema line
+	// such as "name: ID", because a schema file must contain the identifier and not the decoded
+	// name.
 	word     = regexp.MustCompile(`(\bname: )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
 	htmlPart = regexp.MustCompile(`(?s)<pre\b.*?</pre>|<[^>]*>|[^<]+`)
 )
@@ -108,9 +108,10 @@ func ResolveRelease(text string) string {
 	return Resolve(name) + text[len(name):]
 }
 
-// Display returns the name that an identifier encodes, or else the identifier. Resolve always maps
-// the result back to id. A decoded name has only letters, marks, digits, '-' and '_', so it is safe
-// in a terminal, a shell command and HTML.
+// Display returns the name that an identifier encodes. If the identifier encodes no name, Display
+// returns it unchanged. Resolve always maps the result back to the identifier. A decoded name has
+// only letters, combining marks, digits, '-' and '_', so it is safe in a terminal, a shell command
+// and HTML.
 func Display(id string) string {
 	name := decodeCodePoints(id)
 	if strings.HasPrefix(id, "xn--") {

@@ -46,9 +46,9 @@ type Terms struct {
 	EveryRounds  uint64 `json:"every_rounds,omitempty"`
 
 	Epsilon float64 `json:"epsilon,omitempty"` // absent without differential privacy
-	// EpsilonAlone is set if each node adds only a share of the differential privacy noise. The
-	// guarantee in Epsilon then depends on other nodes adding their shares honestly. EpsilonAlone
-	// is the weaker guarantee from the node's own noise alone.
+	// EpsilonAlone is the weaker privacy guarantee that a node's own noise provides. It is set only
+	// if the nodes each add part of the noise. In that case, Epsilon holds only if the other nodes
+	// add their parts honestly.
 	EpsilonAlone float64 `json:"epsilon_without_honest_peers,omitempty"`
 	Delta        float64 `json:"delta,omitempty"`
 	Unit         string  `json:"unit,omitempty"`
@@ -179,7 +179,8 @@ func (t *Terms) InForce() *Terms {
 	return &now
 }
 
-// CoversUpdate reports whether an approval of t also covers t's pending update.
+// CoversUpdate reports whether an officer's approval of these terms also applies to the pending job
+// update.
 func (t *Terms) CoversUpdate() bool { return t.record.Covers(t.Update.record) }
 
 // Digest returns the hash that identifies the terms in an approval.

@@ -18,9 +18,9 @@ var next atomic.Int32
 // each socket stops the garbage collector from closing it.
 var claims sync.Map
 
-// claim tries to reserve a port number for this process, and reports whether it succeeded. It binds
-// the UDP port with that number until the process exits. Tests of other packages, which run
-// concurrently, do the same and therefore never choose the same TCP port.
+// claim tries to reserve a port number for this process, and reports whether it succeeded. It
+// reserves the number by binding that UDP port until the process exits. Test processes that run
+// concurrently do the same, so no two of them choose the same number for a TCP port.
 func claim(number int) bool {
 	c, err := net.ListenPacket("udp", "127.0.0.1:"+strconv.Itoa(number))
 	if err == nil {

@@ -105,12 +105,12 @@ func (c *comparison) missingLinkFunction() string {
 		"Poisson loss; append an Exp node, or distil a student with --teacher-outputs"
 }
 
-// input is a column that the model reads as one value.
+// input describes a schema column that the model reads as a single value.
 type input struct {
 	*schemas.Column
 	index int // index of the column's value in a row
-	// coded applies to a column whose categories are numbers, such as store 205. It is true if the
-	// model receives that number, and false if it receives the category's index in the schema.
+	// `coded` is true if the column's categories are numbers, such as store 205, and the model
+	// receives the number itself. Otherwise the model receives the category's index in the schema.
 	coded bool
 }
 
@@ -160,8 +160,9 @@ func (c *comparison) swappedColumns(differing []int) string {
 	return ""
 }
 
-// groupCount counts the rows in a group, such as those with the same value in one column. It also
-// counts how many of them the imported and the original model predict differently.
+// groupCount holds two counts for a group of rows, such as the rows with the same value in one
+// column. `rows` is the size of the group. `differing` is the number of rows for which the imported
+// and the original model disagree.
 type groupCount struct{ rows, differing float64 }
 
 // squaredError measures how mixed the group is. It scores each mismatching row as 1 and each

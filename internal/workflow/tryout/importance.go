@@ -56,8 +56,8 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	return all
 }
 
-// rotated shuffles one column, which occupies the indices [from, to) of each row. It returns copies
-// of the rows in which each row has the next row's values in that column.
+// rotated returns copies of the rows with one column shuffled: each row gets that column's values
+// from the next row. The column occupies row[from:to].
 func rotated(rows []schemas.Row, from, to int) []schemas.Row {
 	out := make([]schemas.Row, len(rows))
 	for i, row := range rows {
@@ -78,9 +78,9 @@ const (
 	// between a constant prediction and a perfect one. The fraction corresponds to an AUC of 0.98,
 	// or to 1/25 of the constant prediction's RMSE.
 	suspectSkill = .96
-	// Label leakage is also suspected if a very good model depends on a single column. The model
-	// must close the fraction dependentSkill of the gap between a constant prediction and a perfect
-	// one. Shuffling the column must then undo the fraction dependentShare of that improvement.
+	// Label leakage is also suspected if a very good model depends on a single column. "Very good"
+	// means that the model closes 90% of the gap between a constant prediction and a perfect one.
+	// "Depends" means that shuffling the column undoes 80% of that improvement.
 	dependentSkill, dependentShare = .9, .8
 )
 

@@ -71,8 +71,8 @@ func hasNodeColumn(f *fleet) bool {
 	})
 }
 
-// outcome derives the verdict from the gains. The useful argument is true if some model clearly
-// beats the baseline.
+// outcome derives the verdict from the gains of federated training. `useful` is true if some model
+// clearly beats the baseline.
 func (r *Result) outcome(useful bool) Outcome {
 	switch improved, evaluated := r.BestModel.countImproved(); {
 	case r.Gain == nil || r.Gain.Low == nil:

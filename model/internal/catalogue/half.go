@@ -10,10 +10,12 @@ import (
 // Half returns a copy of s in which every layer except the last is half as wide and no layer is
 // frozen.
 //
-// If s needs the protocol feature ExtendedLayers, Half makes two further adjustments. It adapts
-// channel groups and channel ranges (Spans) to the narrower layers, and it keeps the width of
-// layers that determine the output shape. Other architectures must not be adjusted: older versions
-// of choir also derive student models from them, and all versions must get the same result.
+// If s uses newer layer features (see protocol.ExtendedLayers), Half makes two further adjustments.
+// It adapts channel groups and channel ranges to the narrower layers. It also keeps the width of
+// layers that determine the output shape.
+//
+// Other architectures must not get these adjustments. Older versions of choir also derive student
+// models from them, and all versions must get the same result.
 func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
@@ -42,8 +44,7 @@ type halver struct {
 
 func newHalver(layers []nn.LayerInfo, s nn.Spec) halver {
 	h := halver{s, layers, map[string]int{"input": s.Input[len(s.Input)-1]}, map[string]bool{}}
-	// given records, for each layer, whether the width of the network's input alone determines the
-	// layer's width.
+	// `given` marks the layers whose width depends only on the width of the network's input.
 	given := map[string]bool{"input": true}
 	for i, l := range layers {
 		h.oldWidth[l.Name] = l.Output[len(l.Output)-1]
@@ -72,8 +73,8 @@ func (h halver) depthwise(i int) bool {
 	return l.Kind == "conv" && l.Groups > 1 && l.Groups == h.oldWidth[h.layers[i].From[0]]
 }
 
-// narrow narrows the layers in order. It stops at the first layer that cannot accept its narrowed
-// inputs; Compile later reports an error for that layer.
+// narrow reduces the width of each layer in turn. It stops if a layer cannot accept its narrower
+// inputs. Compile later reports an error for that layer.
 func (h halver) narrow() {
 	shapes := map[string][]int{"input": h.spec.Input}
 	for i, info := range h.layers {
@@ -89,7 +90,7 @@ func (h halver) narrow() {
 	}
 }
 
-// narrowLayer narrows layer i. The channels argument is the new number of channels of the layer's
+// narrowLayer reduces the width of layer i. `channels` is the new number of channels in the layer's
 // first input.
 func (h halver) narrowLayer(i, channels int) {
 	l, info := &h.spec.Layers[i], h.layers[i]
@@ -105,8 +106,8 @@ func (h halver) narrowLayer(i, channels int) {
 		l.Groups--
 	}
 	if l.Kind == "shuffle" && l.Groups == 1 {
-		// A shuffle layer with one group does not reorder the channels. One group per channel has
-		// the same effect, so use that instead.
+		// A shuffle layer leaves the channels in order if it has either one group or one group per
+		// channel. Use the second form.
 		l.Groups = channels
 	}
 	before := h.oldWidth[info.From[0]]

@@ -52,7 +52,7 @@ func (v value) isScalar(other value) bool {
 // maxExact is the limit up to which float32 represents every integer exactly.
 const maxExact = 1 << 24
 
-// asFloats returns a value of integers or booleans as floats.
+// asFloats converts the elements of v from integers or booleans to floats.
 func (f *formula) asFloats(v value) value {
 	return f.try(func() (value, error) {
 		for _, n := range v.ints {
@@ -68,9 +68,8 @@ func (f *formula) asFloats(v value) value {
 	})
 }
 
-// asView returns v as a value that a layer outputs, so that other layers can read it. If v is a
-// constant, asView adds a frozen scale layer that multiplies its input by zero and then adds the
-// constant.
+// asView turns v into the output of a layer, so that other layers can read it. For a constant, it
+// adds a frozen "scale" layer that computes 0·input + constant.
 func (f *formula) asView(v value) value {
 	if v = f.asFloats(v); v.layer != nil {
 		return v
@@ -167,8 +166,8 @@ func (f *formula) where(condition, yes, no value) value {
 	return f.join("where", condition, yes, no)
 }
 
-// max and min select one of their operands, so they introduce no rounding error. If a is NaN, the
-// result is NaN.
+// max returns the larger operand, and min below returns the smaller. Both select an operand
+// unchanged, so they introduce no rounding error. If the first operand is NaN, the result is NaN.
 func (f *formula) max(a, b value) value {
 	if b = f.asFloats(b); len(b.floats) == 1 {
 		return f.setBounds(f.where(f.sub(b, a), b, a), float64(b.floats[0]), math.Inf(1))
@@ -185,8 +184,9 @@ func (f *formula) min(a, b value) value {
 
 func (f *formula) abs(x value) value { return f.setBounds(f.where(x, x, f.neg(x)), 0, math.Inf(1)) }
 
-// setBounds records that the outputs of v's layer always lie in [low, high]. The layer must be
-// newly created. Use it for bounds that outputBounds cannot derive by interval arithmetic.
+// setBounds records that the layer that produces v always outputs values in [low, high]. That layer
+// must be newly created. Call setBounds if outputBounds cannot derive these bounds by interval
+// arithmetic.
 func (f *formula) setBounds(v value, low, high float64) value {
 	if f.err == nil {
 		v.layer.knownBounds = &interval{low, high}

@@ -77,9 +77,9 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	if err != nil {
 		return value{}, err
 	}
-	// Each element of x needs the index of the constant that applies to it. Broadcast the list of
-	// these indices to the shape of x. Building the list with viewOf makes it count towards the
-	// import's memory limit.
+	// Work out which constant applies to each element of x, by broadcasting the constants' indices
+	// to the shape of x. The indices are built with viewOf so that they count towards the import's
+	// memory limit.
 	index, err := c.viewOf(x.layer, shape, noAxis)
 	if err == nil {
 		index, err = c.broadcast(index, x.shape)
@@ -104,8 +104,9 @@ func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, err
 	return x.viewOn(spec, weight, bias), nil
 }
 
-// perChannel takes one number per element of x and returns one number per channel of x's layer. It
-// returns nil if the numbers within a channel differ. x must be bijective (see isBijective).
+// perChannel converts a list with one number per element of x into a list with one number per
+// channel of x's layer. It returns nil if two elements of the same channel have different numbers.
+// x must contain each output of its layer exactly once (see isBijective).
 func perChannel(x value, numbers []int32) []int32 {
 	own := slices.Repeat([]int32{-1}, x.layer.channels())
 	for i, place := range x.indices {
@@ -118,8 +119,8 @@ func perChannel(x value, numbers []int32) []int32 {
 	return own
 }
 
-// isInput reports whether l outputs the network's input, transformed only by layers that rearrange
-// or scale it. The argument limits the number of layers that are examined.
+// isInput reports whether the output of layer l is just the network's input, possibly rearranged or
+// scaled. `steps` limits the number of layers that are examined.
 func (l *layer) isInput(steps int) bool {
 	if l.Kind == "" || l.codes != nil {
 		return true

@@ -2,14 +2,17 @@ package nn
 
 import "choir.example/model/kernel"
 
-// Each row of the matrix product holds one value per filter, so a layer with fewer filters than
-// SIMD lanes would leave lanes idle. In that case several neighbouring windows share a row. They
-// are treated as one wide window that covers all their columns. The "wide weights" hold one copy of
-// the filters per window, with zeros in the columns that this window does not cover. The memory
-// layout of the output is unchanged.
+// A convolution is computed as a matrix product. Normally, each row of the product holds one
+// window's outputs, one per filter. If a layer has fewer filters than SIMD lanes, some lanes would
+// be idle.
+//
+// This file avoids that by computing several neighbouring windows in one row, as a single wide
+// window. The widened weight matrix holds one copy of the filters per window, with zeros in the
+// image columns outside that window. The memory layout of the output is unchanged.
 
-// windowsPerRow returns the number of windows that share a row of the matrix product. It is the
-// largest number that fits in a SIMD vector and divides the output width.
+// windowsPerRow returns how many neighbouring convolution windows to compute in one row of the
+// matrix product. It picks the largest number that divides the output width and whose outputs fit
+// in one SIMD vector.
 func windowsPerRow(c *conv) int {
 	if c.groups > 1 || c.kernel <= c.stride {
 		return 1
@@ -21,17 +24,18 @@ func windowsPerRow(c *conv) int {
 	return limit
 }
 
-// span returns the number of image columns that are covered by the adjacent windows in one row of
-// the matrix product.
+// span returns the combined width, in image columns, of the neighbouring convolution windows that
+// are computed together.
 func (c *conv) span() int { return c.kernel + (c.perRow-1)*c.stride }
 
-// wideDepth and wideFilters return the number of rows and columns of the widened weight matrix,
-// which holds a copy of the filters for each of perRow adjacent windows.
+// wideDepth and wideFilters return the number of rows and columns of the widened weight matrix.
+// That matrix holds one copy of the filters for each of the neighbouring windows that are computed
+// together.
 func (c *conv) wideDepth() int   { return c.span() * c.kernel * c.channels / c.groups }
 func (c *conv) wideFilters() int { return c.filters / c.groups * c.perRow }
 
-// wideSize returns the number of weights and biases after they have been repeated for perRow
-// adjacent windows. It returns 0 if perRow is 1, because no copy is needed then.
+// wideSize returns the number of weights and biases in the widened weight matrix. It returns 0 if
+// windows are computed one at a time, because that matrix is then not needed.
 func (c *conv) wideSize() int {
 	if c.perRow == 1 {
 		return 0
@@ -39,8 +43,8 @@ func (c *conv) wideSize() int {
 	return (c.wideDepth() + 1) * c.wideFilters()
 }
 
-// widen copies the weights and biases in params to the first argument, once for each of the perRow
-// adjacent windows that are computed together.
+// widen builds the widened weight matrix in `wide`. It copies the weights and biases from `params`
+// once for each of the neighbouring windows that are computed together.
 func (c *conv) widen(wide, params []float32) {
 	clear(wide)
 	depth, biases := c.wideDepth(), params[c.weights():]
@@ -51,8 +55,8 @@ func (c *conv) widen(wide, params []float32) {
 	}
 }
 
-// addWide folds the gradient of the widened weight matrix back into grad. That matrix holds perRow
-// copies of the layer's weights, so the gradients of all copies are added up.
+// addWide adds the gradient of the widened weight matrix (`wide`) to the layer's gradient (`grad`).
+// The widened matrix holds several copies of the layer's weights, so addWide sums over all copies.
 func (c *conv) addWide(grad, wide []float32) {
 	for i := range c.perRow {
 		own, at := c.narrowWeights(grad, wide, i)
@@ -60,8 +64,8 @@ func (c *conv) addWide(grad, wide []float32) {
 	}
 }
 
-// narrowWeights returns a view of the layer's weights, and a view of their i-th copy in the widened
-// weight matrix. That matrix has one copy for each of perRow adjacent windows.
+// narrowWeights returns two views: the layer's weights, and the i-th copy of those weights in the
+// widened weight matrix.
 func (c *conv) narrowWeights(weights, wide []float32, i int) (own, at kernel.Grid) {
 	first := i * c.stride * c.kernel * c.channels // index of the first value that window i covers
 	return kernel.Grid{Data: weights, Row: c.filters},

@@ -138,7 +138,8 @@ func (r *reader) count(t *Tensor, dims []int64) int {
 	return count
 }
 
-// fill decodes raw into the slice that matches t's type, and checks that there are count elements.
+// fill decodes the raw bytes into the slice of t that matches its element type. It checks that the
+// number of elements equals `count`.
 func (r *reader) fill(t *Tensor, raw []byte, count int) {
 	width := elementSizes[t.Type]
 	if t.Type.IsFloat() && width == 2 && len(raw) == 0 { // 16-bit floats may be stored as integers

@@ -60,7 +60,7 @@ func (w *RosterServer) poll(
 	return Hold(ctx, req)
 }
 
-// ServeRosters serves w at an address.
+// ServeRosters starts the mock coordinator w at the given address. It stops when the test ends.
 func (p *Federation) ServeRosters(address string, w *RosterServer) {
 	config := seal.ServerTLS(w.Cred, seal.LineageFrom(p.Root.Certificate()), time.Now, []string{"h2"},
 		func(seal.Identity) error { return nil })

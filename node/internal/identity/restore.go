@@ -8,9 +8,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// LaterRestoreError is returned if a federation was restored from backup on two different
-// coordinators, and the node rejects the second restore that it sees. Restores are numbered, and
-// the node has already accepted one with the same or a higher number.
+// LaterRestoreError means that the node rejected a restore of the federation from a backup.
+// Restores are numbered, and the node has already accepted one from another coordinator with the
+// same or a higher number.
 type LaterRestoreError struct{ restored, Followed uint64 }
 
 func (e *LaterRestoreError) Error() string {
@@ -20,10 +20,10 @@ func (e *LaterRestoreError) Error() string {
 		e.restored, e.Followed, e.Followed+1)
 }
 
-// Restore handles the signed record which states that the federation was restored from a backup. It
+// Restore processes a signed record which states that the federation was restored from a backup. It
 // replaces the roster with one that lists only the restored coordinator. The record must be signed
-// by the current root key and be newer than the roster. The by argument is the key of the
-// coordinator that sent the record.
+// by the current root key and be newer than the roster. `by` is the public key of the coordinator
+// that sent the record.
 func (b *Roster) Restore(
 	record []byte, by ed25519.PublicKey, id *Identity, now time.Time,
 ) error {

@@ -51,8 +51,8 @@ func (r *Records) repairAll() {
 		entries, _ := os.ReadDir(dir) // the directories do not exist before the first masked job
 		for _, e := range entries {
 			if name := e.Name(); name[0] != '.' && r.isMirrored(name) {
-				// Errors can be ignored here. Records.Loss reports a lost file, and the job's tasks
-				// fail when they need the file.
+				// Errors can be ignored here. If a file is lost, the Loss method reports it, and
+				// any task that needs the file fails.
 				_, _ = r.loadMirrored(name)
 			}
 		}

@@ -7,13 +7,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Sessions keep two queues for the node. One holds masked updates to upload. The other holds
-// declines, which are messages that tell the coordinators that the node has left an attempt.
-// Declines are sent with the next poll.
+// The Sessions type keeps two queues for the node. One holds masked updates to upload. The other
+// holds "decline" messages, which tell the coordinators that the node has left an attempt. These
+// messages are sent with the next poll.
 
-// OnPending sets the function to call when a masked update is queued for upload or a message is
-// queued by Decline. The node passes a function that cancels its current poll, so that it handles
-// the queued work immediately. The function replaces any earlier one.
+// OnPending sets a callback, replacing any earlier one. The callback runs whenever a masked update
+// or a "decline" message is queued. The node uses it to cancel its current poll, so that it can
+// handle the queued work immediately.
 func (all *Sessions) OnPending(cancel func()) { all.locked(func() { all.wake = cancel }) }
 
 // AddUpload queues a task for upload. The task's masked payload must already be saved in the
@@ -79,8 +79,8 @@ func (all *Sessions) Declines() (declines []*choirv1.Decline) {
 	return declines
 }
 
-// AckDeclines removes the given messages from the queue that Decline fills. Call it after the poll
-// that carried them has succeeded.
+// AckDeclines removes the given messages from the queue of declined attempts (see Decline). Call it
+// after a poll has delivered the messages.
 func (all *Sessions) AckDeclines(sent []*choirv1.Decline) {
 	all.locked(func() {
 		all.declines = slices.DeleteFunc(all.declines,

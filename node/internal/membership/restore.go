@@ -30,9 +30,9 @@ func (m *Member) findRestored(ctx context.Context, addresses []string) {
 		}
 		err := m.id.Roster.Restore(answer.Record, answer.By, m.id, m.deps.Now())
 		if later, ok := errors.AsType[*identity.LaterRestoreError](err); ok {
-			// The node has already accepted a restore by another coordinator, and that restore is
-			// at least as recent. Send its number to this coordinator, so that the operator sees
-			// the conflict.
+			// The node has already accepted a restore from another coordinator, with the same or a
+			// higher restore number. Send that number to this coordinator, so that the operator
+			// sees the conflict.
 			_, _ = m.client.RestorationAt(ctx, answer.Address, later.Followed)
 		}
 		if err != nil {

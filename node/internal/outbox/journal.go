@@ -61,7 +61,8 @@ func openJournal(dir string) (*Journal, error) {
 	return j, nil
 }
 
-// readJournal reads the journal in dir. damaged is true if a complete line could not be parsed.
+// readJournal reads the journal in dir. It also reports whether the journal is damaged, meaning
+// that a complete line could not be parsed.
 func readJournal(dir string) (j *Journal, damaged bool, _ error) {
 	j = &Journal{path: filepath.Join(dir, journalFile)}
 	b, err := os.ReadFile(j.path)
@@ -184,8 +185,9 @@ func (j *Journal) recordSending(
 }
 
 // recordAck saves a coordinator's receipt or refusal for an update in the journal, and returns the
-// corresponding outcome. A refusal never overwrites an earlier receipt. Once a round is long over,
-// coordinators reject every resent update for it, even one that they accepted at the time.
+// corresponding outcome. A refusal never overwrites an earlier receipt. This matters because
+// coordinators reject any update that is resent long after its round, even one that they originally
+// accepted.
 func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome string, _ error) {
 	s, ok := j.find(h.Job, h.Round, h.Attempt, hex.EncodeToString(update[:]))
 	open := s.Outcome == OutcomePending || s.Outcome == OutcomeRefused
@@ -245,10 +247,10 @@ func (j *Journal) Received() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
-// LatestMasked returns the attempt of each job's latest update, if that update is masked and has
-// the given outcome. The node uses the result to tell the coordinators which attempts it declines.
-// Older attempts are omitted, because coordinators store only one such message per job and an older
-// one would overwrite the latest.
+// LatestMasked looks at the latest update of each job. If that update is masked and has the given
+// outcome, its attempt is included in the result. The node uses the result to tell the coordinators
+// which attempts it declines. Older attempts are omitted, because the coordinators remember only
+// one declined attempt per job, and an older one would overwrite the latest.
 func (j *Journal) LatestMasked(outcome string) (keys []*choirv1.RoundKey) {
 	seen := map[string]bool{}
 	for _, s := range slices.Backward(j.All()) {
@@ -304,9 +306,9 @@ func (j *Journal) find(job string, round uint64, attempt uint32, update string) 
 	return j.sent[i], true
 }
 
-// Finished returns, for each job, the last attempt for which the node's update got a receipt or a
-// refusal. The oldest attempt is first. The founded argument is the federation's creation time.
-// Updates sent before then are ignored, because they belong to a different federation.
+// Finished returns each job's last attempt in which the node's update got a receipt or a refusal,
+// oldest first. It ignores updates that were sent before the federation was created (`founded`),
+// because they belong to a different federation.
 func (j *Journal) Finished(founded time.Time) (keys []*choirv1.RoundKey) {
 	for _, s := range j.All() {
 		if s.Outcome != OutcomePending && s.Time.After(founded) {

@@ -40,8 +40,9 @@ func (f *Follower) Err() *refusal.Error {
 }
 
 // Unserved returns messages for the node owner that explain why new releases could not be
-// installed. It omits models that the configuration excludes. It also omits releases that do not
-// fit in memory or that perform worse, which Shortages and acceptance.Evaluator.Results report.
+// installed. It omits models that the configuration excludes. It also omits two cases that are
+// reported elsewhere: releases that do not fit in memory (see Shortages), and releases that perform
+// worse (see acceptance.Evaluator.Results).
 func (f *Follower) Unserved() (texts []string) {
 	all, _ := f.offers.list()
 	for _, one := range all {
@@ -86,10 +87,12 @@ func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelRepo
 }
 
 // modelReport reports which release of a model the node serves, and why it does not serve a newer
-// one. The fact that the node kept an older release reveals information about its rows. To hide
-// that, set verifiedOnly. The report then names the latest release that the node has downloaded and
-// verified, whether or not it is served. It also omits the variant, which could identify the served
-// release.
+// one.
+//
+// If a node keeps an older release, that reveals information about its rows. Set verifiedOnly to
+// hide this. The report then names the latest release that the node has downloaded and verified,
+// whether or not the node serves it. The report also omits the variant, which could identify the
+// served release.
 func (f *Follower) modelReport(
 	name string, newer *offer, verified uint64, verifiedOnly bool,
 ) *choirv1.ModelReport {

@@ -27,8 +27,8 @@ type Host interface {
 }
 
 // Tensors is a callback through which a simulation controls a node's training in a round. It
-// returns the number of epochs to train, or 0 for the number that the job specifies. If absent is
-// not empty, the node declines the task with that text as the reason.
+// returns the number of epochs to train, or 0 to use the job's setting. To make the node decline
+// the task, it returns a non-empty reason in `absent`.
 type Tensors func(job string, round uint64) (epochs int, absent string)
 
 // localHost is the Host of a node that is not simulated, and therefore has a training workspace
@@ -52,7 +52,7 @@ type Slot struct {
 	Trainer *outside.Program // overrides the node's configured trainer; may be nil
 
 	client    *fedavg.Client
-	algorithm string // identifies the algorithm for which client was created
+	algorithm string // identifies the algorithm that the client was created for
 }
 
 // Saturated returns how many coordinates of the last update were outside the range of the

@@ -69,7 +69,8 @@ const (
 	conditionResendInterval = time.Hour
 )
 
-// has reports whether m was sent on the link's current connection within the given duration.
+// has reports whether message m was recently sent on the link's current connection. `within` is the
+// maximum time since it was sent.
 func (c lastSent) has(l *link, m proto.Message, within time.Duration) bool {
 	return c.link == l && c.dial == l.dials.Load() && proto.Equal(c.message, m) &&
 		time.Since(c.at) < within
@@ -128,11 +129,12 @@ func (c *Client) pollAt(
 	return reply, nil
 }
 
-// requestCompactTask sets the poll fields that speed up delivery of the next task. They list the
-// task parts that the node has cached, which the coordinator can omit, and give the maximum size of
-// a model that may be embedded in the reply. A node that has had no task recently leaves these
-// fields empty. They would enlarge every poll, and the node's bandwidth measurement may be out of
-// date.
+// requestCompactTask sets the poll fields that speed up delivery of the next task. The fields list
+// the task parts that the node has cached, so that the coordinator can omit them. They also limit
+// the size of a model embedded in the reply.
+//
+// A node that has had no task recently leaves the fields empty. Otherwise every idle poll would be
+// larger, and the size limit could rest on an outdated bandwidth measurement.
 func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
 	switch {

@@ -18,8 +18,8 @@ import (
 type table struct {
 	rows  []schemas.Row
 	lines []int // line number of each row
-	// mapping describes how the schema's columns map to the inputs of an imported model. If
-	// --answers is given, only mapping.Codes is set, which lists the category columns that the
+	// `mapping` describes how the schema's columns map to the inputs of an imported model. If
+	// --answers is given, only mapping.Codes is set. That field lists the category columns that the
 	// model reads as numbers.
 	mapping parity.InputMapping
 	// unmatched lists the categories that appear only in the model or only in the schema.
@@ -50,8 +50,8 @@ func (s Source) read(
 	how.Unlabelled = unlabelled
 	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
 		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
-		// Check the available memory whenever the number of rows doubles. Pass 2*n, because a row
-		// takes twice as much memory as its encoded features.
+		// Check the available memory whenever the number of rows doubles. CheckMemory counts only
+		// encoded features. A row takes twice as much memory as those, so pass 2*n.
 		if n := len(all.rows); n&(n-1) == 0 {
 			return datasets.CheckMemory(schema, 2*n)
 		}
@@ -79,8 +79,8 @@ func (s Source) RowsInFileOrder(
 	return all.rows, err
 }
 
-// inFileOrder returns the rows in the order of the file. The reader sorts rows by time if the
-// schema builds a history of each customer's earlier rows.
+// inFileOrder restores the order that the rows had in the file. This is needed if the schema has a
+// customer history column, because the reader then sorts the rows by time.
 func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _ error) {
 	if !schema.Gathers() {
 		return t, nil

@@ -91,7 +91,8 @@ func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
 func (c *Command) hasLeft() bool {
 	file, err := c.ReadConfig()
 	if err != nil {
-		// Assume that the node has not left. The import into this node will report the error.
+		// Assume that the node has not left the federation. The configuration error is reported
+		// later, when the file is imported into this node.
 		return false
 	}
 	left, _ := node.HasLeft(file.Dir)

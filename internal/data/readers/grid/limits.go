@@ -10,9 +10,9 @@ import (
 	"math"
 )
 
-// An untrusted file may decompress to minAllowance bytes or to maxRatio times its size, whichever
-// is larger. Most tables expand by a factor of 3 to 30 and sorted tables by far more; gzip's
-// maximum ratio is 1,030.
+// An untrusted file may decompress to at most minAllowance bytes or maxRatio times its size,
+// whichever is larger. For comparison, most tables expand by a factor of 3 to 30, and sorted tables
+// by far more. The highest ratio that gzip can reach is 1,030.
 const (
 	minAllowance = 16 << 20
 	maxRatio     = 200
@@ -25,7 +25,8 @@ var (
 	// ErrDamaged is wrapped by errors about a file that is corrupt or violates its format's
 	// specification.
 	ErrDamaged = errors.New("the file is damaged or incomplete; copy or export it again")
-	// ErrPanic is wrapped in addition to ErrDamaged if a decoder panicked and Contain recovered.
+	// ErrPanic indicates that a decoder panicked (see [Contain]). An error that wraps ErrPanic also
+	// wraps ErrDamaged.
 	ErrPanic = errors.New("the decoder failed")
 )
 
@@ -57,9 +58,9 @@ type Gzip struct {
 	own      bool
 }
 
-// NewGzip returns a reader that decompresses r. It first test-decompresses the bytes that r has
-// buffered, so that a decompression bomb is rejected before any row is read. If the own argument is
-// true, the file is trusted and no limit applies.
+// NewGzip returns a reader that decompresses r. It first decompresses the bytes that r has
+// buffered, as a test, so that it can reject a decompression bomb before any row is read. If `own`
+// is true, the file is trusted and no size limit applies.
 func NewGzip(r *bufio.Reader, own bool) (*Gzip, error) {
 	if own {
 		return newGzip(r, true)

@@ -12,9 +12,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// field is a top-level column of a Parquet file. Its leaves are the primitive columns that it
-// consists of, of which a nested field can have several. Each row group has one column chunk for
-// each leaf.
+// field is a top-level column of a Parquet file. It consists of primitive columns, called leaves. A
+// nested field can have several leaves. Each row group has one column chunk for each leaf.
 type field struct {
 	name    string
 	leaf    int  // index of the field's first leaf

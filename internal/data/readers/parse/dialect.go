@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// WithEarlier returns a copy of p whose Zone and Missing default to the values saved from earlier
-// imports. These two options can be applied up front, because a file's content cannot contradict
-// them.
+// WithEarlier returns a copy of p in which the time zone (Zone) and the words for missing values
+// (Missing) default to those of earlier imports. These two options can be applied before the file
+// is read, because its content cannot contradict them.
 func (p Parser) WithEarlier() Parser {
 	if p.Earlier != nil {
 		p.zoneFromDialect = p.Zone == ""
@@ -20,8 +20,8 @@ func (p Parser) WithEarlier() Parser {
 	return p
 }
 
-// applyDialect fills in the format options that the user did not set with those saved from earlier
-// imports. The form argument is the number format that the user set, if any.
+// applyDialect uses the format options saved from earlier imports as defaults for those that the
+// user did not set. `form` is the number format that the user set, if any.
 func (f *fieldParser) applyDialect(form string) {
 	d := f.config.earlier()
 	f.times.earlierOrder, f.decimals = d.Dates, numberStyle{form: form, given: form != ""}
@@ -70,7 +70,7 @@ func (f *tableReader) sniff() {
 	})
 	fields.chooseNumberForm(separatorName(t.Separator), first)
 	// The input is a workbook or a Parquet file. Its numeric cells have already been converted to
-	// the number format of earlier imports, so that format needs no confirmation.
+	// text in the number format of earlier imports, so that format is known to be right.
 	if t.typed != nil {
 		fields.decimals.unconfirmed = false
 		f.applyFormToTexts(t.typed)
@@ -95,9 +95,9 @@ func (f *rowReader) checkConflict() error {
 	return nil
 }
 
-// finishDialect runs after the last row. It returns an error if the file contradicts the saved
-// format or is ambiguous. Otherwise it stores the format options that the table should save in
-// f.skipped.Dialect.
+// finishDialect runs after the last row has been read. It returns an error if the file is ambiguous
+// or contradicts the table's saved format. Otherwise it sets f.skipped.Dialect to the format
+// options that the table should save.
 func (f *rowReader) finishDialect() error {
 	fields, config := &f.fields, f.fields.config
 	if err := f.checkConflict(); err != nil {

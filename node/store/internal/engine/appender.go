@@ -18,11 +18,10 @@ type Appender struct {
 	// record's Order and row counts.
 	Import *ImportRecord
 	Now    int64 // default arrival time of rows, in Unix seconds
-	// place is the sequence number (Block.Place) of the import's last block, or 0 if the import has
-	// no blocks.
+	// `place` is the sequence number of the import's last block, or 0 if the import has no blocks.
 	place uint64
-	// rows buffers the block that is being filled: its stored rows, followed by the appended rows.
-	// It is valid only while the open field is true.
+	// `rows` holds the contents of the block that is being filled: first the rows that were already
+	// stored, then the new ones. It is valid only while `open` is true.
 	rows Rows
 	open bool
 	// err is the error from starting or writing a block. The next Add or Commit returns it.
@@ -98,9 +97,9 @@ func (tx *Tx) NewImportID() string {
 	}
 }
 
-// Add validates row against the schema, appends a copy, and returns the Block.Place of the block
-// that holds it. If m.Arrived is 0, it defaults to a.Now. If m.FirstSeen is 0, it defaults to
-// m.Arrived.
+// Add validates a row against the schema and appends a copy of it. It returns the sequence number
+// of the block that holds the row. If m.Arrived is 0, it defaults to a.Now. If m.FirstSeen is 0, it
+// defaults to m.Arrived.
 func (a *Appender) Add(row schemas.Row, m Meta) (place uint64, err error) {
 	if err := a.tx.schema.Check(row); err != nil {
 		return 0, err

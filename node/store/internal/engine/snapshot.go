@@ -158,8 +158,8 @@ func (sn *Snapshot) readBlob(dst []byte, b blob) ([]byte, error) {
 	return plain, err
 }
 
-// readFrom reads block b and decodes its rows in the row layout sh. If the block is damaged, it
-// records the damage in the DB.
+// readFrom reads block b and decodes its rows, using sh as the row layout. If the block is damaged,
+// readFrom marks it as damaged in the DB.
 func (sn *Snapshot) readFrom(from blobReader, sh *Shape, b *Block, into *Batch) error {
 	plain, err := from(into.plain[:0], b.body)
 	if err != nil && !isCorrupt(err) {

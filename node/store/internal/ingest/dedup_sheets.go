@@ -77,21 +77,21 @@ type sharedRows struct {
 	count   int                    // number of shared rows
 	holders []*engine.ImportRecord // earlier imports that contain the shared rows
 
-	// foreign is the number of shared rows that were found in an import of a different sheet, or in
-	// an import that did not record its sheet.
+	// `foreign` counts the duplicate rows that were found in an import of a different or unknown
+	// sheet.
 	foreign int
-	// unsure is the number of the sheet's rows that equal stored rows but are not treated as
-	// duplicates, because they may be equal by coincidence.
+	// `unsure` counts the sheet's rows that equal stored rows, but possibly by coincidence. They
+	// are not treated as duplicates.
 	unsure   int
 	disjoint []*engine.ImportRecord // imports that seem to have rows that the sheet lacks
-	// damaged is an earlier import that may come from this same sheet and has lost rows to file
-	// damage. It is nil if there is no such import.
+	// `damaged` is an earlier import, possibly of this same sheet, that has lost rows because its
+	// stored data is corrupt. It is nil if there is none.
 	damaged *engine.ImportRecord
 }
 
 // findShared finds the rows of a sheet that earlier imports of the same workbook already contain.
-// The table has no key, so rows are compared by their values. The old argument is the earlier
-// import of the same sheet, or nil.
+// The table has no key column, so rows are compared by their values. `old` is the earlier import of
+// the same sheet, or nil.
 func (f *fileWriter) findShared(
 	ctx context.Context, old *engine.ImportRecord, absent []string,
 ) (s sharedRows, err error) {
@@ -112,8 +112,8 @@ func (f *fileWriter) findShared(
 			continue
 		case mayBeSame && r.Lost > 0:
 			s.damaged = r
-		// Import r has rows that match no row of this sheet. The sheet may still contain those
-		// rows, if different format options gave them different values.
+		// Some rows of the earlier import r have no match in this sheet. They may still be in the
+		// sheet, but parsed to different values because the format options differ.
 		case f.missesRowsOf(r, v.Equal):
 			s.disjoint = append(s.disjoint, r)
 		}
@@ -126,10 +126,10 @@ func (f *fileWriter) findShared(
 	return s, nil
 }
 
-// shares decides whether the rows that this sheet has in common with another import of the workbook
-// are real duplicates. It returns true if the matches are unlikely to be a coincidence. It also
-// returns true if an earlier import of this sheet (old) already skipped rows as duplicates. With
-// OverlapAllow it always returns false.
+// shares reports whether this sheet's rows that match another import of the workbook are real
+// duplicates. They are if the matches are unlikely to be a coincidence, or if this sheet's earlier
+// import (`old`) already skipped rows as duplicates. The result is always false if the user allows
+// overlaps.
 func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, left int) bool {
 	if v.Equal == 0 || f.src.Overlap == OverlapAllow {
 		return false
@@ -138,9 +138,9 @@ func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, 
 	return v.Overlaps || v.Distinct && contained || old != nil && old.Partial
 }
 
-// mergeSheet merges one sheet of a workbook into a table without a key. It skips the rows that
-// earlier imports of the workbook already contain. It is used if the sheet was never imported, or
-// if its earlier import is incomplete. The old argument is that incomplete import, or nil.
+// mergeSheet merges one sheet of a workbook into a table that has no key column. It skips the rows
+// that earlier imports of the workbook already contain. It is used if the sheet was never imported
+// (`old` is nil), or if the sheet's earlier import (`old`) is incomplete.
 func (f *fileWriter) mergeSheet(
 	ctx context.Context, old *engine.ImportRecord, done *Imported,
 ) (added, repeats *engine.ImportRecord, err error) {
@@ -201,8 +201,8 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	old := s.holders[0]
 	asLong := f.file.rows == old.Rows || f.file.rows == old.Rows+old.Skipped
 	if !asLong || done.Added > 0 && !f.missesRowsOf(old, s.count) ||
-		// The user chose a sheet explicitly, so this may be a different sheet that happens to have
-		// the same values.
+		// The user named a sheet explicitly. It may differ from the sheet imported earlier, even
+		// though it has the same values.
 		done.Added == 0 && f.src.CSV.Sheet != "" {
 		return false
 	}
@@ -255,12 +255,12 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 		nameImports(others), hint)
 }
 
-// checkKeyedSheet runs after a sheet has been merged into a table with a key for the first time. It
-// calls checkDisjoint to detect rows that may now be stored twice, because their keys were parsed
-// differently.
+// checkKeyedSheet runs after a sheet's first import into a table that has a key column. It looks
+// for rows that may now be stored twice because their keys were parsed differently (see
+// checkDisjoint).
 //
-// An earlier import of the workbook may not have recorded its sheet. If this sheet may be a repeat
-// of that import, checkKeyedSheet returns the import. Otherwise it returns nil.
+// It returns an earlier import of the workbook whose sheet is unknown, and which may therefore be
+// of this same sheet. It returns nil if there is none.
 func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportRecord, err error) {
 	var apart []*engine.ImportRecord
 	for _, r := range f.workbookImports() {
@@ -283,13 +283,13 @@ func (f *fileWriter) keysDependOnFormat() bool {
 	})
 }
 
-// checkDisjoint guards against storing a workbook's rows twice. The apart argument lists earlier
-// imports of the workbook that have rows without a match in the new sheet. The sheet may still
-// contain those rows if it was read with different format options, so checkDisjoint warns in that
-// case.
+// checkDisjoint guards against storing a workbook's rows twice. `apart` lists the earlier imports
+// of the workbook that have rows with no match in the new sheet. If the sheet was read with
+// different format options, those rows may be duplicates after all, so checkDisjoint prints a
+// warning.
 //
-// If the strict argument is true and one of the imports did not record its sheet, checkDisjoint
-// returns an error instead, unless the user has allowed overlaps.
+// It returns an error instead if `strict` is true, one of the imports did not record its sheet, and
+// the user has not allowed overlaps.
 func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {

@@ -16,10 +16,10 @@ import (
 type Keep struct {
 	All    time.Duration            // default period; 0 means forever
 	Tables map[string]time.Duration // per table name; overrides All
-	// Now returns the node's time, which may come from the coordinators. This time decides when
-	// expired rows are hidden. Machine returns the time of the machine's own clock. Expired rows
-	// are destroyed only once the machine's clock or the node's uptime has confirmed the node's
-	// time.
+	// Now and Machine are two clocks. Now() returns the node's time, which may come from the
+	// coordinators. Machine() returns the local system time. Rows are hidden as soon as they have
+	// expired by the node's time. They are destroyed only once the system time or the node's uptime
+	// confirms that time.
 	Now, Machine func() time.Time
 }
 
@@ -107,9 +107,9 @@ type ExpiryState struct {
 	Holds map[string]forget.Hold `json:"holds,omitempty"`
 }
 
-// SaveExpiry saves the clock state and the delayed deletions to ExpiryFileName. If no table has a
-// retention period, it removes the file instead. The saved time would otherwise become stale, and
-// would look like a clock jump once a retention period is set again.
+// SaveExpiry saves the clock state and the delayed deletions in the expiry file. If no table has a
+// retention period, it removes the file instead. Otherwise the saved time would become stale, and
+// the clock would seem to have jumped when a retention period is set again.
 func (p *Policy) SaveExpiry(state *ExpiryState) error {
 	p.expiry.Store(state)
 	if state.Clock == (forget.Clock{}) {
@@ -122,16 +122,17 @@ func (p *Policy) SaveExpiry(state *ExpiryState) error {
 	return p.write(ExpiryFileName, plain)
 }
 
-// Hold returns the delay on destroying a table's expired rows, as of the last expiry check.
+// Hold returns the delay, if any, that keeps a table's expired rows from being destroyed. The
+// result is from the last expiry check.
 func (p *Policy) Hold(table string) forget.Hold { return p.expiry.Load().Holds[table] }
 
 // ClockLost reports whether Load found no intact copy of the expiry state. That state includes the
 // confirmed time, which is the latest time that the node trusts (see forget.Clock).
 func (p *Policy) ClockLost() bool { return p.lostExpiry }
 
-// ResetClock is called if the stored confirmed time (the latest time that the node trusts) was
-// lost. It replaces that time with the argument, which is the time of the oldest import. It also
-// records the repair, so that it can be reported to the node owner.
+// ResetClock repairs the expiry state after the latest trusted time was lost. It sets that time to
+// `oldest`, the time of the oldest import. It also records the repair, so that it can be reported
+// to the node owner.
 func (p *Policy) ResetClock(oldest forget.Clock) {
 	// If saving fails, the new state is still in memory, and the next expiry check saves it.
 	if p.SaveExpiry(&ExpiryState{Clock: oldest}) == nil {

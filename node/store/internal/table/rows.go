@@ -16,10 +16,10 @@ func (t *Table) Rows(part engine.Part) ([]schemas.Row, error) {
 	return t.rowsIn(sn, sn.State().Schema, nil, part)
 }
 
-// rowsIn returns the rows of a split, converted to the given schema. The terms argument is the
-// converter, or nil if no conversion is needed.
+// rowsIn returns the rows of a split, converted to the given schema. `terms` performs the
+// conversion, and is nil if none is needed.
 //
-// History columns (sequences of ids from earlier rows) are built after the conversion. Each history
+// History columns, which list ids from earlier rows, are built after the conversion. Each history
 // therefore holds the newest items that are valid in the given schema, just as it does at
 // prediction time.
 func (t *Table) rowsIn(
@@ -193,8 +193,8 @@ func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Hold
 	}
 	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 		if skip--; skip < 0 {
-			// Ignore whether the converted row is valid. The owner has the row's item even if the
-			// row lacks other required values.
+			// Use the converted row even if it is invalid. The customer has the row's item even if
+			// other required values are missing.
 			terms.Into(converted, row)
 			h.Add(converted)
 		}

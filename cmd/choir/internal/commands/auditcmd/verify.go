@@ -101,9 +101,10 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 	return audit.VerifyFile(file, root, clock.Now())
 }
 
-// compareHeads adds a check to the report r for each log head in the --since files. It does nothing
-// if the bundle itself failed verification. For each kind of failure (such as a fork), the returned
-// map holds the path of a file that failed in that way.
+// compareHeads compares the bundle with each log head in the --since files, and adds the results to
+// the report. It does nothing if the bundle itself failed verification. The returned map has one
+// entry per kind of failure, such as a fork. The entry is the path of a file that failed in that
+// way.
 func (c *verifyCommand) compareHeads(
 	r *audit.Report,
 ) (all []audit.Comparison, failed map[string]string, _ error) {

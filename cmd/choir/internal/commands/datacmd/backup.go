@@ -53,8 +53,8 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Successor != "" && err == nil:
 		_, err = localnode.Retire(ctx, t, b, c.Successor, c.Yes)
-	// The privacy ledger is unavailable. No successor node needs it, so back up the rows without
-	// it.
+	// The privacy ledger is unavailable. The user named no successor node that would need the
+	// ledger, so back up only the rows.
 	case c.Successor == "" && err != nil:
 		fmt.Fprintf(t.Err, "choir: warning: the backup does not include the privacy ledger: %v\n", err)
 		err = nil

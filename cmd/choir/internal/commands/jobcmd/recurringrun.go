@@ -36,9 +36,8 @@ type runView struct {
 	Failed uint32    `json:"failed,omitempty"` // number of consecutive failed runs
 }
 
-// windowView describes a window of recent rows. Share is the fraction of each node's rows that the
-// window covered at the time At, counted from the newest row. The window also includes all rows
-// added since then.
+// windowView describes a window of recent rows. When the window was chosen (At), it covered the
+// newest fraction (Share) of each node's rows. It also includes all rows added since then.
 type windowView struct {
 	Share float64   `json:"share"`
 	At    time.Time `json:"at"`

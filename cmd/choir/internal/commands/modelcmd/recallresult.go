@@ -45,9 +45,9 @@ type descendantView struct {
 	// Copy is true if the release is a copy of the recalled release, or a copy of such a copy. Two
 	// releases are copies if they have a variant with the same weights.
 	Copy bool `json:"copy"`
-	// Round is normally 0. It is set if the release derives not from the parent release itself, but
-	// from an intermediate model of the training that produced the parent. It is the round that
-	// produced this intermediate model.
+	// Round is normally 0. It is set if the release derives from an intermediate model that was
+	// produced while the parent release was being trained. It is then the number of the round that
+	// produced that model.
 	Round uint64 `json:"parent_round,omitempty"`
 }
 
@@ -69,10 +69,10 @@ type recallResult struct {
 	Model   string `json:"model"`
 	Version uint64 `json:"version"`
 	*recallView
-	// Serves is the release that nodes now get, or 0 if there is none.
+	// Serves is the version of the model that nodes currently receive, or 0 if there is none.
 	Serves uint64 `json:"serves"`
-	// ServesFrom is set if the release in Serves was created by a rollback. It is the earlier
-	// release whose model the rollback restored.
+	// ServesFrom is set if the release that nodes now get (Serves) was created by a rollback. It is
+	// the version that the rollback restored.
 	ServesFrom  uint64           `json:"serves_from,omitempty"`
 	Descendants []descendantView `json:"descendants"`
 	Uncertain   []uncertainView  `json:"doubtful"`
@@ -80,8 +80,8 @@ type recallResult struct {
 	Jobs        []keptJobView    `json:"jobs"`
 }
 
-// complete adds the releases and jobs related to the recalled model, and the release that nodes now
-// get.
+// complete fills in the rest of the result: the releases and jobs related to the recalled model,
+// and the release that nodes currently receive.
 func (r *recallResult) complete(ctx context.Context, f *client.Federation, log *recallLog) error {
 	if log.err != nil {
 		return fmt.Errorf("cannot determine the release's copies: %w", log.err)

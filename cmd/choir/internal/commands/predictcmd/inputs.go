@@ -72,8 +72,8 @@ func (s *predictionClient) inputs(
 	// The model also lists an input that combines all features in one tensor. Drop it, and keep
 	// only the inputs for single columns.
 	columns := slices.DeleteFunc(meta.Inputs, func(in tensorView) bool { return len(in.Shape) > 1 })
-	// further lists the table's key and owner columns, which are accepted as extra inputs for use
-	// in feedback.
+	// `further` lists the table's key and owner columns. They are accepted as extra inputs, for use
+	// when the prediction's outcome is reported later.
 	var further []string
 	if err := json.Unmarshal([]byte(cmp.Or(meta.Properties.Identity, "[]")), &further); err != nil {
 		return a, fmt.Errorf("decode the key columns of the model's table: %w", err)
@@ -162,8 +162,8 @@ func parseInput(datatype, value string) (any, error) {
 	case "BOOL":
 		row, flag := make(schemas.Row, 1),
 			&schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
-		// Use the parser for data files, so that the same spellings of true and false are accepted
-		// here.
+		// Parse the value as if it came from a data file, so that the same spellings of true and
+		// false are accepted.
 		if growth.New(flag).Set(row, "", value) != nil {
 			return nil, errors.New("true or false")
 		}

@@ -13,13 +13,14 @@ import (
 	"choir.example/node"
 )
 
-// shop is a shop and its node. If one shop's node fails or leaves, the other nodes keep running.
+// shop holds one shop's settings and its node. If this node fails or leaves the federation, the
+// other shops' nodes keep running.
 type shop struct {
 	shopsfile.Shop
 	config  localnode.File
 	deps    node.Deps
 	ready   bool         // the node is enrolled and can be opened
-	initial nodeContents // the node's contents before it was started
+	initial nodeContents // snapshot of the node's data before the node started
 
 	mu   sync.Mutex // guards node
 	node *node.Node // nil unless the node is running
