@@ -56,10 +56,10 @@ func (c upkeepService) Backup(
 	return nil
 }
 
-// stateToBackUp returns the state to write to a backup. Normally the leader must first confirm that
-// this coordinator's state is up to date, and a failed confirmation is an error. If unconfirmed is
-// true, stateToBackUp instead falls back to building the state from all entries in this
-// coordinator's Raft log, including uncommitted entries.
+// stateToBackUp returns the state to write to a backup. It first asks the leader to confirm that
+// this coordinator's state is up to date. If that fails, it returns an error, unless `unconfirmed`
+// is true. In that case it builds the state from this coordinator's whole Raft log, including
+// uncommitted entries.
 func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
 	staleErr := c.freshness.confirm(ctx)
 	if staleErr == nil {
@@ -75,9 +75,9 @@ func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*sta
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "backup: %v", err)
 	}
-	// The caller was authorised using only the Raft log entries that this coordinator has applied.
-	// The state in s includes later entries, which may have revoked the caller's certificate, so
-	// check the caller again.
+	// The caller was authorised before the newest Raft log entries were applied. The state s
+	// includes those entries, and one of them may have revoked the caller's certificate. Check the
+	// certificate again.
 	if who := caller(ctx); s.Retired(who.Root) || s.Revoked[seal.Fingerprint(who.Certificate.Raw)] {
 		return nil, status.Errorf(codes.Unauthenticated, "%s %s: %v", who.Role, who.Name, seal.ErrRevoked)
 	}
@@ -158,9 +158,10 @@ func readPart(r io.Reader, limit uint64) ([]byte, error) {
 	return body, err
 }
 
-// keptModels returns the blobs that a backup includes if they are available, but does not require.
-// These are the models that jobs retain from past rounds, and the blobs that idleBlobs returns. Old
-// jobs that have no retention limit keep every past model, so their past models are omitted.
+// keptModels returns the optional blobs of a backup, which are included only if they are available.
+// These are the models that jobs retain from past rounds, and the blobs that idleBlobs returns.
+// Past models are omitted for old jobs without a retention limit, because such jobs keep the model
+// of every round.
 func keptModels(s *state.State) (out []state.Digest) {
 	live := backupBlobs(s)
 	for _, j := range s.Jobs {

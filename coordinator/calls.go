@@ -38,9 +38,9 @@ const (
 	// that tolerate an outdated state, and for calls whose handler performs the check itself.
 	anyFreshness freshness = iota + 1
 	// unlessBehind rejects the call if this coordinator is known to lag behind the leader. It uses
-	// the result of the last background check, so a caller without a certificate cannot cause
-	// traffic between coordinators. If there is no leader, the call is accepted, and any change
-	// that it makes waits until a leader is elected.
+	// the result of a periodic background check instead of contacting the leader. Anonymous callers
+	// therefore cannot generate traffic between coordinators. If there is no leader, the call is
+	// accepted, but any state change waits until a leader is elected.
 	//
 	// After a restart, both unlessBehind and unlessStale reject calls until the Raft log has been
 	// replayed.
@@ -49,12 +49,12 @@ const (
 	// leader. It uses the result of the last background check instead of contacting the leader, so
 	// the response may be a few seconds out of date.
 	unlessStale
-	// confirmed guarantees that the response reflects every change committed before the call (a
-	// linearisable read). The coordinator requests the leader's commit index, and applies the Raft
-	// log up to that index before it responds.
+	// confirmed is the consistency level that guarantees that the response reflects every change
+	// committed before the call (a linearisable read). The coordinator requests the leader's commit
+	// index, and applies the Raft log up to that index before it responds.
 	confirmed
-	// command is the consistency level for calls that change the replicated state. It performs the
-	// same check as the level named confirmed. If there is no leader, it also waits up to
+	// command is the consistency level for calls that change the replicated state. Like the
+	// `confirmed` level, it first catches up with the leader. If there is no leader, it waits up to
 	// cluster.CommitTimeout for an election.
 	command
 )
@@ -106,8 +106,8 @@ var calls = map[string]callRule{
 	choirv1.Operators_WatchJob_FullMethodName:    {readers, confirmed},
 	choirv1.Operators_GetRelease_FullMethodName:  {readers, confirmed},
 	choirv1.Operators_GetBlob_FullMethodName:     {byOperators, confirmed},
-	// GetStatus must be able to report that there is no leader. Its handler therefore checks with
-	// the leader itself whether the state is up to date.
+	// GetStatus must be able to report that there is no leader, so the call must not be rejected
+	// here. Its handler does its own check that the state is up to date.
 	choirv1.Operators_GetStatus_FullMethodName:          {readers, anyFreshness},
 	choirv1.Operators_GetBundle_FullMethodName:          {readers, confirmed},
 	choirv1.Operators_ListTokens_FullMethodName:         {byOperators, confirmed},
@@ -126,8 +126,8 @@ var calls = map[string]callRule{
 	choirv1.Operators_ControlJob_FullMethodName:         {byOperators, command},
 	choirv1.Upkeep_DeleteJob_FullMethodName:             {byOperators, command},
 	choirv1.Operators_ListReleases_FullMethodName:       {readers, confirmed},
-	// A backup can be forced when there is no leader. The handler therefore checks with the leader
-	// itself whether the state is up to date.
+	// An operator can force a backup when there is no leader, so the call must not be rejected
+	// here. The Backup handler does its own check that the state is up to date.
 	choirv1.Upkeep_Backup_FullMethodName:        {byOperators, anyFreshness},
 	choirv1.Upkeep_DeleteRelease_FullMethodName: {byOperators, command},
 

@@ -123,9 +123,8 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 }
 
 // setBlocked marks a node as unable to install a release. It stores the reason both as text
-// (Reason) and in structured form (Cause). Cause is set even if the node sent only text. Clients
-// could not derive it from Reason, because reasons.Decode does not recognise the current wording of
-// the messages.
+// (u.Reason) and in structured form (u.Cause). It sets u.Cause even if the node sent only text,
+// because clients cannot parse the current wording of that text with reasons.Decode.
 func setBlocked(u *choirv1.Uptake, why *reasons.Reason) {
 	u.State, u.Reason = rollout.Blocked, why.String()
 	_, u.Cause = reasonpb.Encode(why)
@@ -158,9 +157,9 @@ func targetRelease(s *state.State, model, node string) state.Release {
 	return state.Release{}
 }
 
-// modelReport returns what a node has reported about a model. It returns nil and true if the node
-// has no release of the model. It returns nil and false if that is unknown, because the node's
-// report is missing or may have been truncated.
+// modelReport returns what a node has reported about a model. If the node has no release of the
+// model, the result is nil and `known` is true. If the node's report is missing, or may have been
+// truncated before this model, `known` is false.
 func modelReport(
 	r *choirv1.NodeReport, model string,
 ) (lastReported *choirv1.ModelReport, known bool) {

@@ -31,9 +31,9 @@ const (
 	leavePollInterval = 50 * time.Millisecond
 )
 
-// voters returns the coordinators that are listed in the replicated state. That list is empty until
-// the first log entries have been applied. Until then, voters returns the list that this
-// coordinator received when it was created or joined.
+// voters returns the coordinators that are listed in the replicated state. The state is empty until
+// the first log entries have been applied. In the meantime, voters returns the initial list that
+// this coordinator received when it was set up.
 func (c *Coordinator) voters() []cluster.Voter {
 	s := c.replica.State()
 	if s.Cluster == "" {
@@ -84,13 +84,13 @@ func (c *Coordinator) admit(id seal.Identity) error {
 var errRetired = fmt.Errorf("the certificate was signed by a retired root key: %w",
 	seal.ErrRevoked)
 
-// admitHandshake decides whether to accept a TLS connection. It is like admit, but also accepts the
-// following callers:
+// admitHandshake decides whether to accept a TLS connection. It accepts every caller that
+// Coordinator.admit accepts, and also the following:
 //
-//   - An unknown coordinator that the root has certified, if none of the coordinators on the local
-//     roster is known to be the leader. A replica that was offline may have missed new coordinators
-//     joining, and one of them may now be the leader. The replica needs the connection to catch up
-//     through Raft. The peer can use only Raft and gossip, because every RPC calls admit.
+//   - An unknown coordinator with a certificate from the root key, unless a known coordinator is
+//     the leader. The caller may have joined and become leader while this coordinator was offline.
+//     This coordinator then needs the connection to catch up. The caller can use only Raft and
+//     gossip, because every RPC is checked separately.
 //   - A removed coordinator, as long as it is still in the Raft configuration.
 //   - A node or officer whose membership cannot be checked because the log is still being replayed.
 //     The RPC can then return an error that explains the problem.
@@ -130,9 +130,9 @@ func (c *Coordinator) isRemoved(name string, key ed25519.PublicKey) bool {
 	if !c.removedKeys.has(s, key) {
 		return false
 	}
-	// A new coordinator may have joined under the same name. The Raft configuration then lists the
-	// name again, but the old coordinator is certainly gone: it had to leave the configuration
-	// before the new one could join.
+	// If a new coordinator has joined under the same name, the name is in the Raft configuration
+	// again. The removal is still complete, because the old coordinator had to leave the
+	// configuration before the new one could join.
 	_, again := s.Coordinator(name)
 	return again || !c.replica.HasServer(name)
 }
@@ -204,9 +204,9 @@ func keyOf(chain [][]byte) (ed25519.PublicKey, error) {
 	return key, nil
 }
 
-// watchMembership closes the connections of callers and peers whose membership has ended. It
-// returns nil when ctx is cancelled, and ErrRemoved when this coordinator has been removed and Raft
-// has dropped its vote.
+// watchMembership closes the connections of callers and peers that are no longer members of the
+// federation. It returns nil when ctx is cancelled. It returns ErrRemoved when this coordinator has
+// been removed from both the federation and the Raft configuration.
 func (c *Coordinator) watchMembership(ctx context.Context) error {
 	type version struct {
 		roster, voters   uint64
@@ -235,10 +235,10 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 			c.wire.Recheck(func(id seal.Identity) error {
 				err := c.admit(id)
 				if id.Role == seal.RoleCoordinator || errors.Is(err, errRetired) {
-					// Do not close two kinds of connections yet; they are checked again after
-					// removalGrace. A removed coordinator should still receive the log entry that
-					// removes it. An operator who has just retired the root key should still
-					// receive the response, although the operator's certificate is now invalid.
+					// Keep this connection open for now, and check it again after removalGrace. A
+					// removed coordinator should still receive the log entry that removes it. An
+					// operator whose certificate became invalid by retiring the root key should
+					// still receive the response to that call.
 					return nil
 				}
 				return err

@@ -38,11 +38,11 @@ const restoredTerm = 1
 // coordinator, and authorises the restore with the root key. The coordinators in the backup are no
 // longer members, and none of them may be running.
 //
-// The number argument is the sequence number of the restore; 0 means one more than the last restore
-// in the backup. cfg must set Name, Dir and Address; deps must set Log, Now and Rand.
+// `number` is the sequence number of the restore; 0 means one more than the last restore in the
+// backup. cfg must set Name, Dir and Address; deps must set Log, Now and Rand.
 //
-// Running nodes may have seen events that are newer than the backup. Every counter that nodes keep
-// track of therefore resumes above any value that a node can have seen; see audit.Restored.
+// Running nodes may have seen events that are newer than the backup. The federation's counters
+// therefore jump past any value that a node could have seen; see audit.Restored.
 func Restore(
 	cfg Config, deps Deps, root *seal.Root, backup io.Reader, number uint64,
 ) (*Restoration, error) {
@@ -241,8 +241,8 @@ func restoreBlobs(cfg Config, deps Deps, box *seal.Box, backup io.Reader, s *sta
 		func(id state.Digest, body []byte) error { return store.PutWithID(id, body) })
 }
 
-// readBlobs calls the take callback for each blob in a backup, and checks that the backup contains
-// every blob that the state s needs.
+// readBlobs calls `take` for each blob in a backup. It returns an error if the backup lacks a blob
+// that the state needs.
 func readBlobs(backup io.Reader, s *state.State, take func(state.Digest, []byte) error) error {
 	missing := backupBlobs(s)
 	for {

@@ -33,8 +33,8 @@ type ordersService struct {
 }
 
 // Give commits an erasure or recall order that the caller has signed. An erasure order contains
-// only a digest of the customer ID. Give first stores the ID itself (req.Secret) as a blob on a
-// majority of the coordinators.
+// only a digest of the customer ID, so the ID itself (req.Secret) is stored separately. It is saved
+// as a blob on a majority of the coordinators before the order is committed.
 func (c ordersService) Give(
 	ctx context.Context, req *choirv1.GiveOrderRequest,
 ) (*choirv1.GiveOrderReply, error) {
@@ -64,8 +64,8 @@ func (c ordersService) Give(
 	return &choirv1.GiveOrderReply{}, nil
 }
 
-// unrecordedWeights computes the digests of a recalled release's weights, if they are not in the
-// log yet. They can be missing just after an upgrade. This is the last chance to compute them,
+// unrecordedWeights computes the weight digests of a release that is being recalled, if the audit
+// log lacks them. This can happen just after an upgrade. The digests cannot be computed later,
 // because the recall deletes the release's files.
 func (c ordersService) unrecordedWeights(
 	ctx context.Context, recall *audit.Order,

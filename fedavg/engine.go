@@ -47,10 +47,10 @@ func newNativeEngine(c *Client, trainer *model.Trainer) trainEngine {
 	return n
 }
 
-// begin chooses the buffer for the quantised delta. If the caller allows the global model to be
-// overwritten (w.Spend), the model's memory is reused, because the model is not read again once the
-// delta is computed. DP-SGD with shared noise always needs a separate buffer, because it writes the
-// quantised delta while training is still running.
+// begin chooses the buffer for the quantised delta. It reuses the global model's memory if the
+// caller allows that (w.Spend), because the model is not needed once the delta is computed. DP-SGD
+// with shared noise always gets a separate buffer, because it writes the delta while training is
+// still running.
 func (c *nativeEngine) begin(w *Work) error {
 	spent := c.inPlace
 	if c.inPlace = w.Spend && !mechanism.SharesNoise(c.a.Privacy); c.inPlace {
@@ -103,8 +103,8 @@ func (c *nativeEngine) subtract() {
 	}
 }
 
-// findChanged clears the values that the previous update left in the quantised vectors. It then
-// records in c.changed the parameter ranges in which the new update may be non-zero.
+// findChanged records in c.changed the parameter ranges in which the new update may be non-zero.
+// Before that, it clears the previous update from the buffers of quantised values.
 func (c *nativeEngine) findChanged() {
 	for _, q := range c.quantised {
 		for _, r := range c.changed {
@@ -119,9 +119,9 @@ func (c *nativeEngine) findChanged() {
 	}
 }
 
-// changedElsewhere reports whether the strategy changed a parameter, or an element of its extra
-// vectors, outside the ranges that training may have modified. If it did not, quantisation can skip
-// everything outside those ranges, which saves more time than this check takes.
+// changedElsewhere reports whether the strategy changed any value outside the parameter ranges that
+// training touched. It checks the parameters and the strategy's extra vectors. If nothing changed
+// there, only the touched ranges need to be quantised, which saves more time than this check takes.
 func (c *nativeEngine) changedElsewhere() bool {
 	l, at := &c.local, 0
 	same := func(to int) bool {

@@ -29,8 +29,8 @@ import (
 // histories, has only a Network and parameters.
 type Model struct {
 	Name string // name under which the model is released; must be valid UTF-8
-	// Variant is float32 or student if Params is set, and int8, pruned-int8 or student-int8 if
-	// Quantised is set.
+	// Variant is the name of the model's variant. It is "float32" or "student" if the Params field
+	// is set. It is "int8", "pruned-int8" or "student-int8" if the Quantised field is set.
 	Variant    string
 	Network    *Network            // the architecture, which takes the schema's features as input
 	Schema     *schemas.Schema     // describes the input rows

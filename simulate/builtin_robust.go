@@ -42,9 +42,9 @@ func robustName(s fedavg.RobustSettings) string {
 // robustAttacks returns the scenarios of the robustness experiments: no attack, and several attacks
 // by four Byzantine nodes. Each is one column of the results table.
 //
-// The attack ALIE shifts updates by the same number of standard deviations as in its paper,
-// although the paper uses more Byzantine nodes. The sign-flip attack is scaled so that four
-// Byzantine nodes outweigh sixteen honest nodes.
+// The ALIE attack ("A Little Is Enough") shifts updates by 1.5 standard deviations. This is the
+// value in its paper, although the paper has more Byzantine nodes. The sign-flip attack is scaled
+// so that four Byzantine nodes outweigh sixteen honest nodes.
 func robustAttacks() []attack.Settings {
 	const byzantine = 4
 	return []attack.Settings{
@@ -60,9 +60,9 @@ func robustAttacks() []attack.Settings {
 	}
 }
 
-// robustBuiltins returns an experiment for each combination of rule and attack. They are named
-// robust-RULE-ATTACK, with the suffix -dir for a Dirichlet label skew. For an honest fleet, ATTACK
-// is none.
+// robustBuiltins returns experiments for every combination of aggregation rule and attack. They are
+// named robust-RULE-ATTACK, where ATTACK is "none" if all nodes are honest. The suffix -dir marks
+// the experiments with a Dirichlet label skew.
 func robustBuiltins() []Builtin {
 	var all []Builtin
 	for _, deal := range []struct {

@@ -24,7 +24,8 @@ type PersonalSettings struct {
 	Epochs int `json:"epochs,omitempty" yaml:"epochs"`
 }
 
-// Personal holds the metrics of models on each node's own held-out examples.
+// Personal holds the accuracy of the federated and personal models, measured on each node's
+// held-out examples.
 type Personal struct {
 	// Nodes is the number of nodes that were evaluated. A node needs at least two examples, so that
 	// one can be held out.
@@ -94,8 +95,8 @@ func (w *worker) evaluatePersonal(
 		return 0, 0, nil
 	}
 	w.loadExamples("train", node, t.parts[node])
-	// For an external model, keep the global parameters. The trainer process receives the node's
-	// personal tensors separately.
+	// An external model uses the global parameters unchanged here, because its trainer process
+	// receives the node's personal tensors separately.
 	params := e.global
 	if w.program == nil {
 		if params, err = w.client.Personal(ctx, fedavg.Work{

@@ -18,10 +18,11 @@ import (
 
 // Snapshot is the state of a run after one of its rounds. To resume the run, pass the snapshot as
 // RunConfig.Start. The resumed run ends with the same model as an uninterrupted run, provided that
-// Experiment.Own is unchanged. Run rejects a snapshot if the inputs no longer match Result.Inputs.
+// the custom components (Experiment.Own) are unchanged. A snapshot is rejected if the input files
+// no longer match Result.Inputs.
 //
-// With the System fidelity, a snapshot contains only the result. The coordinators and nodes store
-// the remaining state in RunConfig.Dir.
+// If the run uses real coordinators and nodes (fidelity: system), a snapshot contains only the
+// result. The coordinators and nodes store the remaining state in RunConfig.Dir.
 type Snapshot struct {
 	Round  int
 	Result Result // result of the rounds so far
@@ -57,7 +58,7 @@ type snapshotHeader struct {
 	Round      int    `json:"round"`
 	Identity   string `json:"identity"`
 	Result     Result `json:"result"`
-	Parameters int    `json:"parameters"` // length of each vector
+	Parameters int    `json:"parameters"` // length of each vector in the snapshot
 	State      int    `json:"state"`      // number of server state vectors
 	Memory     int    `json:"memory"`     // number of client state vectors per node
 	// sorted indices of the nodes that have client state
@@ -66,8 +67,8 @@ type snapshotHeader struct {
 	Async    *asyncState     `json:"aloft,omitempty"`
 	Compared *bestRoundState `json:"compared,omitempty"`
 
-	// Shadows is 1 if the last vector is the approximate model that nodes train from
-	// (Snapshot.shadow), and 0 otherwise.
+	// Shadows is 1 if the snapshot's last vector is Snapshot.shadow, and 0 otherwise. That vector
+	// is the approximation of the global model that nodes train from.
 	Shadows     int       `json:"shadows,omitempty"`
 	Differences diffSizes `json:"differences,omitempty"`
 
@@ -205,8 +206,8 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	return s, nil
 }
 
-// identity returns a hash of the experiment and seed that identifies the run. It ignores the paths
-// of inputs that have digests, because recordInputs compares those digests instead.
+// identity returns a hash of the experiment and seed, which identifies the run. If an input file
+// has a digest, its path is left out of the hash. recordInputs checks the digests separately.
 func (t *trial) identity() (_ string, err error) {
 	x := *t.exp
 	// Exclude the personalise setting from the hash, because it does not affect any training round.

@@ -20,8 +20,10 @@ const dayMS = 24 * 3600e3
 const maxColumnBytes = 16 << 10
 
 // Reads returns the table and columns that a job reads on nodes. spec must have passed [CheckSpec].
-// The coordinator that receives the job calls Reads and adds the result to the command, because
-// Apply does not parse schemas and large schemas are not stored in the Raft log.
+//
+// The coordinator that receives a job calls Reads and puts the result in the Raft command.
+// State.Apply cannot compute it, because Apply does not parse schemas, and large schemas are not in
+// the Raft log.
 func Reads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 	if jobspec.IsQuery(spec) {
 		return queryReads(spec)
@@ -39,8 +41,8 @@ func Reads(spec *choirv1.JobSpec) (*choirv1.Reads, error) {
 	return withColumns(&choirv1.Reads{Table: schema.Name, Label: schema.Label}, names), nil
 }
 
-// withColumns adds as many column names to reads as fit in maxColumnBytes, and counts the rest in
-// MoreColumns.
+// withColumns adds column names to the `reads` message until their total size would exceed
+// maxColumnBytes. It records the number of omitted names in reads.MoreColumns.
 func withColumns(reads *choirv1.Reads, names []string) *choirv1.Reads {
 	size := 0
 	for _, name := range names {
@@ -77,7 +79,8 @@ func scopeOf(c *choirv1.SubmitJob, d jobspec.Declared) audit.Scope {
 	return s
 }
 
-// MayRenew reports whether the job's terms allow it to collect its statistics again.
+// MayRenew reports whether the job may recompute its column statistics. A private or masked job may
+// do so only if its terms allow it.
 func (j *Job) MayRenew() bool { return j.Renews || !j.Declared().Guarded() }
 
 // termKinds lists the kinds of audit records that affect a job's terms or approval.
@@ -94,8 +97,8 @@ func (s *State) TermRecords(job string) (records []audit.Record) {
 		// version and the kind. Both are below 128, so each takes one byte.
 		kind := audit.Kind(raw[1])
 		if !slices.Contains(termKinds, kind) ||
-			// Skip records that do not contain the job's name, which is cheaper than decoding them.
-			// A restore record names no job but affects all of them.
+			// To avoid decoding every record, first search its raw bytes for the job's name.
+			// Restore records are exempt, because they affect all jobs without naming any.
 			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) {
 			continue
 		}
@@ -165,22 +168,23 @@ func (j *Job) applyDecision(d *audit.Decision) {
 
 func (j *Job) dropApproval() { j.Approved, j.Limits = "", audit.Limits{} }
 
-// expireLimitedApproval is called when an operator adds rounds to a job. If an officer approved the
-// job only within limits, the approval does not cover the new rounds and is cancelled. j.Limits is
-// kept, so that whyUnapproved can explain why the job needs a new approval.
+// expireLimitedApproval is called when an operator adds rounds to a job. If the job's approval has
+// limits, it does not cover the new rounds, so it is cancelled. The limits stay in j.Limits, so
+// that whyUnapproved can explain why a new approval is needed.
 func (j *Job) expireLimitedApproval(rounds uint64) {
 	if rounds > 0 && j.Limits.Set {
 		j.Approved = ""
 	}
 }
 
-// AwaitsApproval reports whether a job needs an officer's approval for its next round or release,
-// as of the last date in the audit log.
+// AwaitsApproval reports whether a job needs an officer's approval for its next round or release.
+// It uses the latest date in the audit log as the current date.
 func (s *State) AwaitsApproval(j *Job) bool { return s.whyUnapproved(j, s.Day) != "" }
 
-// WhyUnapproved explains why a job may not run a round or publish a release at the given time
-// without an officer's approval. The result is a phrase that follows the job's name, such as "has
-// not been approved by an officer". It is "" if the job is approved or needs no approval.
+// WhyUnapproved explains why a job needs an officer's approval at the given time. Without that
+// approval, the job may not run a round or publish a release. The result is a phrase that follows
+// the job's name, such as "has not been approved by an officer". It is "" if the job is approved or
+// needs no approval.
 func (s *State) WhyUnapproved(j *Job, now time.Time) string {
 	return s.whyUnapproved(j, now.UnixMilli()/dayMS)
 }

@@ -27,9 +27,9 @@ func (t *transition) decideRelease(
 		return RunHeld, why
 	}
 	why = j.whyNotReleased(j.task(), served, own)
-	// The plan requires the new model to win by a margin, which only the nodes' row-by-row
-	// comparison can show. Reject the model for now. The code below overrides this if enough nodes
-	// made that comparison.
+	// This run's model must beat the served model by a margin. Only the nodes' row-by-row
+	// comparison can show that, so reject the model by default. The code below overrides the
+	// rejection if enough nodes made the comparison.
 	if why == nil && j.Plan.Margin > 0 && !j.Served.IsZero() {
 		why = reasons.New(reasons.TooFewReviews)
 	}
@@ -56,9 +56,9 @@ func compareMetrics(labelTask task.Task, served, own Evaluation) *reasons.Reason
 		decimal(own.primaryMetric(labelTask)))
 }
 
-// whyNotReleased compares the metrics of a new model (own) with those of the served model on the
-// same rows. It returns nil if the new model may be released. Otherwise it returns the reason:
-// either the new model's primary metric is unknown, or the new model is not better.
+// whyNotReleased compares a new model's evaluation (`own`) with the served model's evaluation on
+// the same rows. It returns nil if the new model may be released. Otherwise it returns the reason:
+// the new model's primary metric is unknown, or is no better than the served model's.
 func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reasons.Reason {
 	switch {
 	case j.Served.IsZero():
@@ -71,13 +71,13 @@ func (j *Job) whyNotReleased(labelTask task.Task, served, own Evaluation) *reaso
 	return nil
 }
 
-// whyNotByReview decides on a release using the review, in which nodes compare the new model with
-// the served model row by row. It returns nil if the new model may be released, and otherwise the
-// reason why not.
+// whyNotByReview uses the nodes' review to decide whether a new model may be released. In a review,
+// nodes compare the new model with the served model row by row. The result is nil if the model may
+// be released, and otherwise the reason for rejecting it.
 //
 // The review may cover less than three quarters of the evaluating nodes or rows, for example
-// because some nodes run an older version. In that case, the function falls back to the byFigures
-// argument, which is the result of comparing only the models' overall metrics.
+// because some nodes run an older version. The function then falls back to `byFigures`, the
+// decision that is based only on the two models' overall metrics.
 func (j *Job) whyNotByReview(
 	m review.Model, served, own Evaluation, byFigures *reasons.Reason,
 ) *reasons.Reason {
@@ -102,9 +102,9 @@ func (j *Job) whyNotByReview(
 // isSignificantlyWorse reports whether a new model's primary metric is below that of the served
 // model by more than sampling noise.
 //
-// It always returns false for error metrics such as RMSE, where lower is better. The nodes have
-// already compared the two models' errors row by row. Also, the summed errors are not comparable if
-// the models use different column statistics, because their units then differ.
+// It always returns false for error metrics such as RMSE, for two reasons. First, the nodes have
+// already compared the two models' errors row by row. Second, models with different column
+// statistics measure errors in different units, so their totals cannot be compared.
 func isSignificantlyWorse(labelTask task.Task, served, own Evaluation) bool {
 	before, after := served.counts(), own.counts()
 	return !labelTask.Figures()[0].Lower &&
@@ -125,9 +125,9 @@ func (e *Evaluation) effectiveSampleSize() int64 {
 	return min(positives, e.Examples-positives)
 }
 
-// describeMissedMargin returns a phrase that explains that a new model's loss is not low enough
-// compared with the served model's. The margin argument is the required improvement, in tenths of a
-// standard error. Apply stores the result in the job's reason, so these texts must not be reworded.
+// describeMissedMargin returns a phrase that says that a new model's loss missed the required
+// improvement over the served model. `margin` is that improvement, in tenths of a standard error.
+// The phrase is stored in the replicated state, so it must not be reworded.
 func describeMissedMargin(margin int32) string {
 	switch {
 	case margin > 0:
@@ -138,14 +138,14 @@ func describeMissedMargin(margin int32) string {
 	return "not lower"
 }
 
-// minTolerance is the smallest value that noiseTolerance returns, in millionths. A smaller decrease
-// in the primary metric always counts as noise, because the histograms from which an AUC is
-// computed cannot resolve it.
+// minTolerance is the lower limit of noiseTolerance, in millionths. A smaller drop in the primary
+// metric is always treated as noise. AUC is computed from histograms, which are too coarse to
+// measure such a drop.
 const minTolerance = 2000
 
-// noiseTolerance returns how far the primary metric may decrease by sampling noise on n rows, in
-// millionths. It is 1/(2√n), the largest possible standard error of a proportion. The noise in the
-// difference between two models evaluated on the same rows is smaller than that.
+// noiseTolerance returns the largest drop in the primary metric that is treated as sampling noise,
+// in millionths. For n rows it is 1/(2√n), which is the largest possible standard error of a
+// proportion. This is an upper bound on the noise when two models are compared on the same rows.
 func noiseTolerance(rows int64) int64 {
 	return max(new(big.Int).Sqrt(big.NewInt(25e10/max(rows, 1))).Int64(), minTolerance)
 }

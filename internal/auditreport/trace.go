@@ -19,8 +19,8 @@ import (
 type Tracer struct {
 	lineage *audit.Lineage
 	ledger  audit.Ledger
-	// capDelta is the differential privacy delta that goes with the epsilon limit in the latest
-	// privacy policy. It is empty if the policy sets no limit.
+	// capDelta is the delta of the (epsilon, delta) limit in the latest privacy policy. It is empty
+	// if the policy sets no limit.
 	capDelta       string
 	submitted      map[string]*audit.JobTerms
 	termsInForce   oversight.Jobs
@@ -125,15 +125,16 @@ type TrainingTrace struct {
 	// CopyOf is set if the operator's file (StartFile) has the same weights as an earlier model in
 	// the log. It identifies that model.
 	CopyOf *OriginModel `json:"copy_of,omitempty"`
-	// MayBeCopy is true if the operator's file (StartFile) could be a copy of an earlier model.
-	// This happens if the log has no digest of an earlier model's weights to compare the file with.
+	// MayBeCopy is true if the job's initial model file (StartFile) could be a copy of an earlier
+	// model. A copy cannot be ruled out if the log lacks the digest of an earlier model's weights.
 	MayBeCopy bool `json:"may_be_copy,omitempty"`
 }
 
 // OriginModel identifies an earlier model in the log. It is used when an operator starts a job from
 // a model file that has the same weights as that model.
 type OriginModel struct {
-	// Release is empty if the model is the result of a round and was never released.
+	// Release identifies the model's release. It is empty for a round's model that was never
+	// released.
 	Release string `json:"release,omitempty"`
 	Variant string `json:"variant,omitempty"`
 	Job     string `json:"job"`
@@ -155,9 +156,9 @@ func releaseName(model string, version uint64) string {
 	return fmt.Sprintf("%s@%d", model, version)
 }
 
-// Releases traces the releases that match the text argument. The text is MODEL@VERSION, a model
-// name (for its newest release), a prediction id, or the digest of a variant. Only a digest can
-// match several releases.
+// Releases returns the trace of each release that `text` identifies. The text is MODEL@VERSION, a
+// prediction id, the digest of a variant, or a model name, which selects the model's newest
+// release. Only a digest can match several releases.
 func (tr *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 	var named []*audit.Released
 	names := releaseMatcher(text)
@@ -231,18 +232,18 @@ func (tr *Tracer) recalled(r *audit.Released) bool {
 // it has spent.
 type NodeTrace struct {
 	Name string `json:"node"`
-	// Epsilon is the privacy budget that the node has spent in all private jobs. Spending is
-	// tracked separately for each day on which rows arrived, and Epsilon is the total for the day
-	// with the highest spending.
+	// Epsilon is the privacy budget that the node has spent in all private jobs. Rows are grouped
+	// by the day on which they reached the node, and spending is tracked for each group. Epsilon is
+	// the highest total of any group.
 	Epsilon  float64        `json:"epsilon"`
 	Delta    float64        `json:"delta"`
 	Jobs     []NodeJobTrace `json:"jobs"`
 	Releases []string       `json:"releases"` // releases trained on the node's data, oldest first
 	Recalled []string       `json:"recalled"` // the subset of Releases that was recalled
-	// PossibleReleases lists further releases that may have been trained on the node's data. Such a
-	// release descends from a model file that an operator supplied, which could be a copy of an
-	// earlier model. The log cannot rule this out, because it has no digest of the earlier model's
-	// weights.
+	// PossibleReleases lists further releases that may have been trained on the node's data. Each
+	// descends from a model file that an operator supplied, and that file could be a copy of an
+	// earlier model. The two cannot be compared, because the log has no digest of the earlier
+	// model's weights.
 	PossibleReleases []string `json:"doubtful,omitempty"`
 }
 
@@ -277,8 +278,8 @@ func (tr *Tracer) Node(node string) (*NodeTrace, error) {
 
 func (tr *Tracer) jobsOf(node string) []NodeJobTrace {
 	jobs, index := []NodeJobTrace{}, map[string]int{}
-	// For each job name, open counts the attempts that have started so far, and accepted lists the
-	// attempts in which this node's update was accepted.
+	// Both maps are keyed by job name. `open` counts the attempts that have started so far.
+	// `accepted` lists the attempts in which this node's update was accepted.
 	open, accepted := map[string]int{}, map[string][]attempt{}
 	for _, record := range tr.records {
 		if r, ok := record.(*audit.RoundOpened); ok {

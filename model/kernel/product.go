@@ -2,7 +2,7 @@ package kernel
 
 import "fmt"
 
-// Activation is a function that a product can apply to each element of the result.
+// Activation selects the activation function that is applied to each element of a matrix product.
 type Activation uint8
 
 // The supported activations. All of them propagate NaN.
@@ -45,9 +45,9 @@ type Epilogue struct {
 // NTScratch is the length of the scratch buffer that NT needs.
 const NTScratch = 2 * panel * panelDepth
 
-// These constants give the batch sizes for which the matrix product NN computes every row in the
-// same way. The number of rows must be a multiple of EvenRows and at most MaxEvenRows. A row's
-// result is then bit-identical regardless of its position in the batch and of the batch size.
+// These constants define the batch sizes for which the matrix product NN is reproducible. If the
+// batch size is a multiple of EvenRows and at most MaxEvenRows, a row always gets a bit-identical
+// result. Neither the row's position nor the batch size affects it.
 const (
 	EvenRows    = 12
 	MaxEvenRows = 48
@@ -60,19 +60,21 @@ const (
 	panelDepth = 256
 )
 
-// product describes the operation dst = alpha·a·b. The fields add, bias and relu request further
-// steps, in this order: adding the previous contents of dst, adding a bias, and applying max(0, ·).
-// The matrix a is addressed like a Strided, so it can be transposed or repeat a single row. If the
-// block field is 0, all k columns form one block.
+// product describes the matrix multiplication dst = alpha·a·b. Three optional steps follow, in this
+// order: adding the previous contents of dst (`add`), adding a bias (`bias`), and applying ReLU
+// (`relu`).
+//
+// The matrix `a` has arbitrary strides (see Strided), so it can be transposed or repeat a single
+// row. If `block` is 0, all k columns of `a` form one block.
 type product struct {
 	dst, a, b  []float32
 	dstStride  int
 	aRow, aCol int
 	block      int
 	jump       int
-	repeat     Repeat // how often to compute the product; Times == 0 means once
+	repeat     Repeat // repetitions of the product; repeat.Times == 0 means once
 	bStride    int
-	m, n, k    int // dst has m rows and n columns, each a sum of k products
+	m, n, k    int // dimensions: dst is m×n, a is m×k and b is k×n
 	alpha      float32
 	add        bool
 	bias       []float32
@@ -103,14 +105,16 @@ func NN(dst, a, b Matrix, m, n, k int, e Epilogue) {
 	dst.activate(m, n, e.Activation)
 }
 
-// Repeat specifies how many times a product is computed, and by how many floats dst and a advance
-// after each one.
+// Repeat describes a series of matrix products. Times is the number of products. After each
+// product, the destination advances by Dst elements, and the left operand by A elements.
 type Repeat struct{ Times, Dst, A int }
 
 // Products computes dst = act(beta·dst + alpha·a·b + bias), where dst is m×n, a is m×k and b is
-// k×n. k must be a multiple of a.Block. The product is repeated r.Times times in order, advancing
-// dst and a each time; a later product may add to the result of an earlier one. Convolutions use
-// Products for their output rows, and for the gradients of the weights and the input.
+// k×n. k must be a multiple of a.Block.
+//
+// The operation is performed r.Times times. After each one, `dst` advances by r.Dst elements and
+// `a` by r.A elements. A later product may add to the result of an earlier one. Convolutions use
+// Products to compute their outputs and their gradients.
 func Products(r Repeat, dst Matrix, a Strided, b Matrix, m, n, k int, alpha float32, e Epilogue) {
 	if m == 0 || n == 0 || r.Times == 0 {
 		return
@@ -206,7 +210,7 @@ func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	for i := 0; i < m && !add; i++ {
 		clear(dst.Data[i*dst.Stride:][:n])
 	}
-	const near = 1 << 12 // number of floats of b that can stay in the L1 cache
+	const near = 1 << 12 // number of elements of matrix b that fit in the L1 cache
 	tiles, limit := active.tilesNT, max(1, near/k/4)
 	for j := 0; j < n; j += 4 * limit {
 		for i, stripes := 0, (m+len(tiles)-1)/len(tiles); i < m; stripes-- {

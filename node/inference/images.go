@@ -51,14 +51,13 @@ func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err
 		return nil, fmt.Errorf("input %s: %w", name, err)
 	}
 	need := min(rows+decoding, r.bytes)
-	// Acquire needs no timeout. A request that has reserved image memory only computes and never
-	// blocks, so it always releases the memory eventually.
+	// Waiting for memory needs no timeout. Requests that hold image memory never block, so they
+	// always release it eventually.
 	return func() { r.free.Release(need) }, r.free.Acquire(context.Background(), need)
 }
 
-// largestImage returns the memory in bytes that is needed to decode the most demanding of the
-// images. The room argument is the memory available. If an image needs more than that, largestImage
-// returns an error.
+// largestImage returns the maximum number of bytes needed to decode any one of the images. It
+// returns an error if an image needs more than the available memory (`room`).
 func largestImage(v *schemas.Values, to imagefile.Size, room int64) (limit int64, err error) {
 	for k := range v.Len() {
 		text, ok := "", v.Texts != nil

@@ -19,9 +19,9 @@ func (t *Tables) node() retention.Node {
 	return n
 }
 
-// FindOwner searches all tables for the rows of the owner with the given id, including hidden rows.
-// The result includes the rows' contents only if the values argument is true. It also lists the
-// data that could not be searched, such as damaged rows.
+// FindOwner searches all tables for the rows of the customer with the given id, including hidden
+// rows. The result includes the rows' contents only if `values` is true. The result also lists data
+// that could not be searched, such as damaged rows.
 func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	return t.node().FindOwner(ctx, id, values)
 }
@@ -68,9 +68,9 @@ func (t *Tables) FinishErasures(ctx context.Context) error {
 	return t.node().FinishErasures(ctx, orders)
 }
 
-// Lift relaxes the tombstone of an erased owner, so that new rows without a timestamp are accepted.
-// If the earlier argument is true, all of the owner's rows are accepted, including those dated
-// before the erasure.
+// Lift relaxes the tombstone of an erased customer, so that the customer's rows are accepted again
+// if they have no timestamp. If `earlier` is true, all of the customer's rows are accepted,
+// including those dated before the erasure.
 func (t *Tables) Lift(id string, earlier bool) (*Tombstone, error) {
 	return t.node().Lift(id, earlier)
 }
@@ -110,10 +110,10 @@ func (s *Store) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 // have already expired. Use Expire to remove stored rows.
 func (t *Tables) SetKeep(k Keep) error { return t.policy.SetKeep(k) }
 
-// Expire hides the rows that are older than their retention period (see Keep), and unhides rows
-// that are within the period again. It then destroys hidden rows and their encryption keys, as far
-// as the Sweep options allow. If one table fails, Expire continues with the other tables. See
-// docs/how-to/retention.md for the cases that need confirmation.
+// Expire hides the rows that are older than their retention period (see Keep). It unhides rows that
+// are no longer expired. If the options in `how` allow it, Expire then destroys hidden rows and
+// their encryption keys. If one table fails, Expire continues with the other tables. See
+// docs/how-to/retention.md for the cases that a user must confirm.
 func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 	t.sweeping.Lock()
 	defer t.sweeping.Unlock()

@@ -43,12 +43,12 @@ func (r *Released) Blobs() (blobs [][32]byte) {
 	return blobs
 }
 
-// CheckRecall checks a recall order against the release that it names (of). That argument is nil if
-// the log does not contain the release. A missing release is allowed only after the coordinators
-// were restored from a backup, because nodes may still serve a release that the backup lacked.
+// CheckRecall checks that the recall order r matches the release that it names. The `of` argument
+// is that release, or nil if it is not in the log. A missing release is allowed only after a
+// restore from a backup, because nodes may still serve a release that the backup lacked.
 //
-// If an earlier order recalled only some of the release's files, the release can be recalled again
-// for the remaining files. Coordinators accept such an order from protocol version 4 on.
+// If an earlier order recalled only some of the release's files, a new order may recall the
+// remaining files. Coordinators accept such an order from protocol version 4 on.
 func (all Orders) CheckRecall(r *Order, of *Released, restore uint64) error {
 	switch {
 	case of == nil && (r.Version >= NumbersAfter(restore) || r.Job != "" || len(r.Blobs) > 0):
@@ -67,8 +67,8 @@ func (all Orders) CheckRecall(r *Order, of *Released, restore uint64) error {
 
 // recall checks a recall order and records its blobs as recalled.
 func (h *history) recall(r *Order) error {
-	// A log without Weights records predates protocol version 4. In earlier versions, a release
-	// could be recalled only once.
+	// Before protocol version 4, a release could be recalled only once. Apply that rule if the log
+	// has no audit.Weights records, because such a log predates version 4.
 	if o := h.orders.Recalling(r.Model, r.Version, r.Blobs...); o != nil && h.weights == nil {
 		return fmt.Errorf("the release was already recalled by order %d", o.Number)
 	}
@@ -100,8 +100,8 @@ func (h *history) checkNotRecalled(record Record) error {
 	switch r := record.(type) {
 	case *Released:
 		used = r.Blobs()
-	// This case rejects the promotion of a recalled canary. A rollback is checked when its Released
-	// record follows.
+	// Reject the promotion of a recalled canary. A rollback needs no check here, because it is
+	// followed by an audit.Released record, which is checked above.
 	case *RolledOut:
 		of(r.Model, r.Version)
 	case *StartModel:
@@ -110,8 +110,8 @@ func (h *history) checkNotRecalled(record Record) error {
 	case *Baseline:
 		of(r.Model, r.Version)
 		recalled = recalledFile
-	// For a round, compare only the digest of the model file and not the weights. The coordinators'
-	// state has no digests of the weights of rounds' models.
+	// For a round's model, compare only the file's digest. The weights cannot be compared, because
+	// the coordinators store no weight digests for such models.
 	case *RoundOpened:
 		used, recalled = append(used, r.Model), recalledFile
 	}

@@ -9,8 +9,8 @@ import (
 // arithmetic.
 type gaussianCurve uint64
 
-// heightBits is the number of fractional bits in the fixed-point numbers that represent heights,
-// such as the value of a Gaussian curve.
+// heightBits is the number of fractional bits in a fixed-point y coordinate, such as the value of a
+// Gaussian curve.
 const heightBits = 48
 
 // A height is the y coordinate of a random point in rejection sampling. It represents the real
@@ -21,8 +21,9 @@ type height struct {
 	halvings       uint
 }
 
-// height draws the y coordinate of a random point for rejection sampling. The result is uniform
-// between level/levels and (level+1)/levels, and is then divided by 2^halvings.
+// height draws the y coordinate of a random point for rejection sampling. It divides [0, 1) into
+// `levels` equal intervals, and draws uniformly from the interval with index `level`. The result is
+// then divided by 2^halvings.
 func (s *Source) height(level, levels uint64, halvings uint) height {
 	return height{level<<heightBits | s.word()>>(64-heightBits), levels, halvings}
 }
@@ -66,9 +67,9 @@ func (b gaussianCurve) bounds(x uint64) (low, high uint64) {
 	return max(y, margin) - margin, y + margin
 }
 
-// farBelow is a quick test of whether the Gaussian curve at x is below y. It compares only powers
-// of two, using exp(-z²/2) <= 2^(-0.7z²), so a false result proves nothing. The test avoids the
-// exact comparison by Taylor series, which would take minutes far from the mean.
+// farBelow is a quick test of whether the Gaussian curve at x is far below y. A false result is
+// inconclusive, because the test uses only the rough bound exp(-z²/2) <= 2^(-0.7z²). A true result
+// avoids the exact comparison by Taylor series, which would take minutes if x is far from the mean.
 func (b gaussianCurve) farBelow(x uint64, y height) bool {
 	z := x / uint64(b)
 	return y.digits > 0 &&
@@ -76,11 +77,12 @@ func (b gaussianCurve) farBelow(x uint64, y height) bool {
 }
 
 // aboveBySeries reports whether the Gaussian curve at x is above y, using exact arithmetic. It is
-// needed for about one comparison in a billion, when the bounds method is too imprecise.
+// the fallback for when gaussianCurve.bounds is too imprecise, which happens in about one
+// comparison in a billion.
 //
-// For every t >= 0, exp(-t) lies between two successive Taylor polynomials. Each iteration adds one
-// Taylor term and draws one more random bit of y, until the ranges of the curve and of y no longer
-// overlap.
+// For every t >= 0, exp(-t) lies between two successive Taylor polynomials. Each iteration adds a
+// Taylor term, which refines the bounds on the curve, and draws one more random bit of y. The loop
+// ends when y is clearly above or below the curve.
 func (b gaussianCurve) aboveBySeries(x uint64, y height, s *Source) bool {
 	t := new(big.Rat).SetFrac64(int64(x), int64(b))
 	t.Mul(t, t).Mul(t, big.NewRat(1, 2))

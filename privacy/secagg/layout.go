@@ -15,8 +15,8 @@ type Section struct {
 	// Signed is true if the values are in two's complement. Unsigned values are also passed as
 	// int64, so 64-bit values must be cast.
 	Signed bool
-	// Modular is true if individual inputs may exceed Bits, as long as their sum fits. Each input
-	// is then sent modulo 2^Bits.
+	// Modular is true if only the sum has to fit in the section's bit width (Bits). A node's own
+	// values may then be larger, and are sent modulo 2^Bits.
 	Modular bool
 }
 
@@ -28,9 +28,9 @@ type Layout struct {
 	Sections []Section
 }
 
-// Input is a callback that supplies a node's input. It writes the values of a section, starting at
-// offset, into dst, which is zeroed. Each value is requested exactly once, in order, and dst has at
-// most 4,096 elements.
+// Input is a callback that supplies the values that a node masks. It fills dst with the values of
+// the given section, starting at the given offset. dst is zeroed beforehand and has at most 4,096
+// elements. Each value is requested exactly once, in order.
 type Input func(section, offset int, dst []int64) error
 
 const sectionSize = 4 + 1 + 1

@@ -39,8 +39,8 @@ type Description struct {
 	// Smaller explains how the demo was scaled down, and names the experiment that runs at full
 	// size. It may be empty.
 	Smaller string
-	// sums is the phrase that the demo's output uses for the data from which each round's metric is
-	// computed, such as "summed histograms".
+	// sums is a phrase that names the aggregated data behind each round's metric, such as "summed
+	// histograms". It appears in the demo's output.
 	sums string
 	// predictionName is the text before the example prediction, such as "this trip takes". unit is
 	// the text after it, such as "minutes".

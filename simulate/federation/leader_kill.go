@@ -37,8 +37,9 @@ type LeaderKill struct {
 	// batched is true once the leader has committed a batch of the updates that it received in the
 	// current attempt.
 	batched bool
-	// waiting is true once the last node in the federation's list is about to send its update. That
-	// node is kept disconnected until the leader has committed a batch.
+	// waiting is true once the last node in Federation.Nodes is ready to send its update.
+	// LeaderKill keeps that node disconnected until the leader has committed a batch of other
+	// updates.
 	waiting      bool
 	victim       string
 	diedAt       time.Time
@@ -53,8 +54,8 @@ func NewLeaderKill(job string, round uint64, network *Network, now func() time.T
 	return &LeaderKill{job: job, round: round, network: network, now: now}
 }
 
-// Attach sets the federation, which needs at least three coordinators and two nodes. Call it before
-// submitting the job.
+// Attach sets the federation whose leader is to be killed. The federation must have at least three
+// coordinators and two nodes. Call Attach before submitting the job.
 func (k *LeaderKill) Attach(f *Federation) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -68,8 +69,8 @@ func (k *LeaderKill) Observer() coordinator.Observer {
 }
 
 // Failover returns the round in which the leader was killed, and how long the failover took. The
-// failover ends when the first batch is committed in a newer Raft term. In a masked job, it ends
-// when the protocol step selected with the At method is complete. ok is false if no failover has
+// failover ends when a new leader commits its first batch of updates. In a masked job, it ends when
+// the protocol step chosen with LeaderKill.At is complete. ok is false if no failover has
 // completed.
 func (k *LeaderKill) Failover() (round uint64, took time.Duration, ok bool) {
 	k.mu.Lock()
@@ -138,9 +139,9 @@ func (k *LeaderKill) beginAttempt(attempt uint32) {
 	}
 }
 
-// releaseLastNode reconnects the federation's last node to the leader, so that the node's delayed
-// update can arrive and trigger the kill. It does so only once the node is about to send and the
-// leader has committed a batch of other updates. The caller holds k.mu.
+// releaseLastNode reconnects the last node in Federation.Nodes to the leader. The arrival of that
+// node's update then triggers the kill. releaseLastNode does nothing until the node is ready to
+// send and the leader has committed a batch of other updates. The caller holds k.mu.
 func (k *LeaderKill) releaseLastNode() {
 	if k.waiting && k.batched {
 		nodes := k.f.Nodes()
@@ -172,9 +173,8 @@ func (k *LeaderKill) onBatch(name string, e coordinator.RoundEvent, b coordinato
 	}
 }
 
-// onSpooled is called when a coordinator has stored a node's update but not yet committed it. If
-// the leader has stored the delayed update of the federation's last node, onSpooled kills the
-// leader.
+// onSpooled is called when a coordinator has stored a node's update but not yet committed it. It
+// kills the leader if the leader has just stored the update that LeaderKill held back.
 func (k *LeaderKill) onSpooled(name string, e coordinator.RoundEvent, node string) {
 	k.mu.Lock()
 	if k.victim != "" || !k.waiting || !k.batched || name != k.leader || e.Job != k.job ||

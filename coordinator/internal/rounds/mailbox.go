@@ -24,7 +24,7 @@ type stepMessages struct {
 	byNode map[string]nodeMessage
 }
 
-// nodeMessage is a secure aggregation message from a node that has passed verification.
+// nodeMessage is a verified secure aggregation message from a node.
 type nodeMessage struct {
 	// message is the content of the message. In the unmask step it holds decrypted secret shares,
 	// which must be kept secret.
@@ -37,9 +37,9 @@ type nodeMessage struct {
 	probe bool
 }
 
-// put stores a node's message for a round's current step and drops the messages of earlier steps.
-// If the node has already sent a message for this step, the new message replaces it. The node may
-// have restarted and generated new keys.
+// put stores a node's message for a round's current step, and drops the messages of earlier steps.
+// A second message from the same node replaces the first, because the node may have restarted and
+// generated new keys.
 func (m *mailbox) put(job string, r *state.Round, node string, l nodeMessage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -19,8 +19,8 @@ func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	return rs.Config.Now().UnixMilli()
 }
 
-// WhyNoQuorum explains why a job stays idle after too few nodes evaluated its last run. It returns
-// "" if that is not the case.
+// WhyNoQuorum explains why a job is idle, if the cause is that too few nodes evaluated its last
+// run. Otherwise it returns "".
 func (rs *Rounds) WhyNoQuorum(ctx context.Context, s *state.State, j *state.Job) string {
 	if j.Shown() != state.JobResting || j.Ending.Outcome != state.RunHeld {
 		return ""

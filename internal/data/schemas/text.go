@@ -39,7 +39,7 @@ import (
 //	h ^= h >> 33
 type Tokeniser struct {
 	Buckets    int    // number of hash buckets, in [2, 2^24); ids are 1 to Buckets
-	Words      int    // longest word n-gram, 1 to 3; 0 disables them
+	Words      int    // maximum words per n-gram, 1 to 3; 0 means no word n-grams
 	Characters int    // longest character n-gram, 3 to 6; 0 disables them
 	Seed       uint64 // seed of the hash
 }
@@ -99,7 +99,8 @@ func (t Tokeniser) ids(text string) iter.Seq[int] {
 	}
 }
 
-// id returns the id of an n-gram. what is 'w' for a word n-gram or 'c' for a character n-gram.
+// id returns the id of an n-gram. The `what` argument is 'w' for a word n-gram or 'c' for a
+// character n-gram.
 func (t Tokeniser) id(what byte, parts ...string) int {
 	h := uint64(fnvOffset)
 	for i := range 8 {
@@ -172,8 +173,8 @@ func after(text string) rune {
 	return r
 }
 
-// characters yields the character n-grams of "<word>" with 3 to limit runes, excluding the whole
-// string.
+// characters yields the character n-grams of a word, after enclosing the word in "<" and ">". Each
+// n-gram has at least 3 and at most `limit` runes. The whole enclosed word is not yielded.
 func characters(word string, limit int) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		framed := []rune("<" + word + ">")
@@ -210,8 +211,8 @@ func (c *Column) validateText() error {
 }
 
 // hash converts a text to n-gram ids. A text without words counts as missing, which is an error if
-// the column is required. A prediction tolerates this error and gives a warning, as it does for an
-// unknown category.
+// the column is required. At prediction time, that error only causes a warning, like an unknown
+// category.
 func (c *Column) hash(text string, into []float64) error {
 	if !utf8.ValidString(text) {
 		return errors.New("the text is not valid UTF-8")

@@ -18,10 +18,12 @@ func allDigits(text string) bool {
 	return true
 }
 
-// parseLenient parses a cell whose column type is not known yet. It is fast and lenient, because
-// the value is only compared and never stored. The comma argument resolves ambiguous numbers such
-// as 1.249: if it is true, a point separates thousands and a comma starts the decimals.
-// parseLenient also returns the number of decimal places.
+// parseLenient parses a cell as a number before the column's type is known. It returns the number
+// and its count of decimal places. It is fast and lenient, because the value is only compared and
+// never stored.
+//
+// `comma` resolves ambiguous numbers such as 1.249. If it is true, the decimal separator is a
+// comma, and a point separates thousands.
 func parseLenient(text string, comma bool) (x float64, decimals int, ok bool) {
 	if text == "" {
 		return 0, 0, false

@@ -70,9 +70,9 @@ const (
 // Protects reports whether nodes train with differential privacy.
 func (p Privacy) Protects() bool { return p.Protect == Example }
 
-// Values of Privacy.Clipping. protect.Plan replaces "plain" with an empty string, because older
-// versions of choir reject this setting. It also fills in Clip, so an empty string with a non-zero
-// Clip means plain clipping.
+// Values of Privacy.Clipping. Older versions of choir reject this setting, so protect.Plan stores
+// plain clipping as an empty string and fills in Privacy.Clip. An empty string therefore means
+// plain clipping if Privacy.Clip is not zero.
 const (
 	CalibratedClipping = "calibrated"
 	PlainClipping      = "plain"
@@ -96,8 +96,8 @@ const (
 	// CountNoise is the standard deviation of the noise on a node's count of privacy units (rows or
 	// users). The count has sensitivity 1.
 	CountNoise = 20
-	// StatisticsGrid is the fixed-point scale of the column statistics in a private job. The
-	// statistics are integers, in which a count of one row or user is stored as StatisticsGrid.
+	// StatisticsGrid is the fixed-point scale of the column statistics in a private job. For
+	// example, a count of n rows or users is stored as the integer n × StatisticsGrid.
 	StatisticsGrid = 1 << 16
 	// MinNoise and MaxNoise bound the noise multipliers. Less noise gives no privacy, and more
 	// noise prevents learning.
@@ -143,8 +143,8 @@ var (
 			"differential privacy",
 			Offers: capability.Evaluations | capability.ExactMetrics | capability.Histograms | capability.Epochs |
 				capability.OwnSteps | capability.Rereading}}
-	// With DP-SGD, nodes send no evaluations of the model. An evaluation would need enough noise to
-	// hide one row, and that noise would far exceed the tolerances of the quality gates.
+	// With DP-SGD, nodes send no evaluations of the model. A private evaluation would need so much
+	// noise that it would be useless for the quality gates.
 	dpSGDKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee: guarantee,
 		Part: capability.Part{Role: capability.Protection, Key: "privacy", Name: "differential privacy",
 			Needs: capability.ExampleGradients | capability.Rounds, Offers: capability.OwnSteps,
@@ -180,8 +180,8 @@ func Unit(p Privacy) string {
 // DefaultLearningRate returns the default learning rate for DP-SGD with a plain SGD optimiser. The
 // rate decreases as the noise increases.
 func DefaultLearningRate(p Privacy) float64 {
-	// With shared noise, the optimiser on the coordinators adapts to the noise level, so the
-	// learning rate does not have to.
+	// If each node adds only a share of the noise, the coordinators' optimiser adapts to the noise
+	// level. The learning rate is then independent of the noise.
 	if SharesNoise(p) {
 		return 1 / p.Clip
 	}

@@ -2,10 +2,10 @@ package mechanism
 
 import "strconv"
 
-// TotalsDelta returns the delta at which the total epsilon of several jobs is reported. This is
-// normally the delta of the configured limit on privacy spending, which ofCap holds as text. If
-// ofCap is empty or invalid, TotalsDelta returns 1e-5. Older logs can contain an invalid delta,
-// such as one above MaxDelta.
+// TotalsDelta returns the differential privacy delta to use when reporting the total epsilon of
+// several jobs. `ofCap` is the delta of the configured privacy limit, as text. TotalsDelta returns
+// that value if it is valid, and 1e-5 otherwise. Older logs can contain an invalid delta, such as
+// one above MaxDelta.
 func TotalsDelta(ofCap string) float64 {
 	if delta, err := strconv.ParseFloat(ofCap, 64); err == nil && delta > 0 && delta <= MaxDelta {
 		return delta

@@ -50,9 +50,9 @@ func (r *Round) End(m *choirv1.Measurement, isNode func(string) bool) *Round {
 	return out
 }
 
-// Message converts r to its protobuf form. The now argument is the current time in Unix
-// milliseconds, and over is true if the attempt has ended. Message returns nil if the attempt's
-// duration is unknown. r may be nil.
+// Message converts r to its protobuf form. `now` is the current time in Unix milliseconds, and
+// `over` is true if the attempt has ended. Message returns nil if r is nil or the attempt's
+// duration is unknown.
 func (r *Round) Message(now int64, over bool) *choirv1.RoundTime {
 	if r == nil || over && r.Ended == 0 {
 		return nil

@@ -17,9 +17,8 @@ type columnWarning struct {
 	values      int
 }
 
-// Add records an unknown value in the given column and row. Rows are counted from 0. The last two
-// arguments become part of the warning: the reason why the value is unknown, and a description of
-// what was used instead.
+// Add records a warning about an unknown value in the given column and row. Rows are counted from
+// 0. `why` explains why the value is unknown, and `taken` describes what the model used instead.
 func (u *Warnings) Add(column string, row int, why, taken string) {
 	// Callers report all values of one column before the next column, so only the last entry can be
 	// for this column.

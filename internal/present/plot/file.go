@@ -17,9 +17,9 @@ var (
 	styleAttribute = regexp.MustCompile(`style="[^"]*"`)
 )
 
-// File wraps the result of an SVG method in a standalone SVG file, which looks like the chart on a
-// page with the light theme. Programs other than browsers have limited CSS support, so the file
-// uses literal colours, and sets its size, font and background in plain SVG.
+// File converts a chart's inline SVG markup to a standalone SVG file in the light theme. Programs
+// other than browsers have limited CSS support. The file therefore uses literal colours, and sets
+// its size, font and background with SVG attributes.
 func File(svg string) string {
 	open, rest, _ := strings.Cut(svg, ">")
 	attributes := `xmlns="http://www.w3.org/2000/svg" font-family="sans-serif" font-size="12" `

@@ -14,12 +14,12 @@ func Encode(r *reasons.Reason) (sentence string, cause *choirv1.Reason) {
 		return "", nil
 	}
 	cause = toProto(r)
-	cause.Text = "" // The text is returned separately as the sentence, so do not send it twice.
+	cause.Text = "" // The first result already holds the text, so do not send it twice.
 	return r.Sentence(), cause
 }
 
-// Decode combines a message's reason and cause fields into a Reason. It returns nil if the sentence
-// is empty.
+// Decode builds a Reason from a protobuf message's two fields: the text (`sentence`) and its
+// structured form (`cause`). It returns nil if the text is empty.
 func Decode(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	if cause == nil || sentence == "" {
 		return reasons.Decode(sentence)

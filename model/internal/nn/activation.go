@@ -21,7 +21,7 @@ var activations = map[string]kernel.Activation{
 // computed from its input.
 type elementwiseFunc struct {
 	apply func(dst, x []float32) // dst must not alias x
-	// grad multiplies its first argument in place by the derivative at x. The work slice is scratch
+	// grad multiplies the gradient in place by the function's derivative at x. `work` is scratch
 	// space of the same length.
 	grad func(grad, x, work []float32)
 	onnx func(g *onnx.Graph, x string) string

@@ -6,29 +6,30 @@ import (
 )
 
 const (
-	// colSampleTenths is the fraction of the inputs, in tenths, that is sampled for each tree
-	// level. Without column sampling, the trees that grow concurrently would all choose the same
-	// splits.
+	// colSampleTenths is the share of the inputs that is sampled for each tree level, in tenths (7
+	// means 70 %). Without this column sampling, trees that grow at the same time would all choose
+	// the same splits.
 	colSampleTenths = 7
-	// levelHistograms bounds the size of an update, regardless of the number of inputs. The
-	// histograms of one tree level may have at most levelHistograms × (Shape.Bins + 2) cells in
-	// total. Shape.Bins + 2 is the size of the largest histogram of an ordered input.
+	// levelHistograms limits the size of an update for models with many inputs. All histograms of
+	// one tree level together may have as many cells as this number of full-size histograms. A
+	// full-size histogram has Shape.Bins + 2 cells.
 	levelHistograms = 1 << 10
-	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits.
-	// These are called the split gradients. If there are more classes, the classes are assigned at
-	// random to this many groups, and the gradients within each group are summed. This is a sketch
-	// as in Iosipoi and Vakhrushev 2022, "SketchBoost". Leaves still have a value for every class.
+	// maxSplitGradients is the maximum number of gradients per row that are used to choose splits
+	// (the split gradients). If the label has more classes than this, the classes are divided at
+	// random into this many groups. Each group's gradients are summed, as in Iosipoi and Vakhrushev
+	// 2022, "SketchBoost". Leaves still have a value for every class.
 	maxSplitGradients = 4
 	// numBinRanges is the number of equal ranges into which the bins of an ordered input are
-	// divided. Nodes count their rows in each range, so that later histograms can omit the upper
-	// bins that no row uses. See paramView.stride.
+	// divided. Nodes count their rows in each range. Later histograms can then omit the upper
+	// ranges if they are empty; see paramView.stride.
 	numBinRanges = 8
 )
 
-// cells returns the number of cells in an input's histogram. Most inputs have one cell per bin, and
-// one for missing values. An ordered input with many bins has fewer cells: one for missing values,
-// one for the lowest bin (which often holds most rows), and Shape.Bins cells that each cover a
-// group of the remaining bins.
+// cells returns the number of cells in an input's histogram. Normally there is one cell per bin,
+// and one for missing values.
+//
+// An ordered input with many bins is limited to Shape.Bins + 2 cells. Missing values and the lowest
+// bin, which often holds most rows, get one cell each. The remaining bins share the other cells.
 func (e *Ensemble) cells(input int) int {
 	if in := e.Inputs[input]; !in.Ordered || in.Bins <= e.Bins+1 {
 		return 1 + in.Bins
@@ -38,8 +39,8 @@ func (e *Ensemble) cells(input int) int {
 
 func (e *Ensemble) numSampledInputs() int { return (len(e.binnedInputs)*colSampleTenths + 9) / 10 }
 
-// maxCellsByLevel returns, for each tree level, the maximum number of histogram cells of one tree
-// node. The number is the total over all inputs that column sampling selects for that level.
+// maxCellsByLevel returns, for each tree level, how many histogram cells one tree node can have.
+// The count covers all inputs that are sampled for that level.
 func (e *Ensemble) maxCellsByLevel() (room []int) {
 	var cells []int
 	for _, input := range e.binnedInputs {
@@ -57,9 +58,11 @@ func (e *Ensemble) maxCellsByLevel() (room []int) {
 }
 
 // maxSentCells returns the maximum number of histogram cells that an update contains for one tree
-// node at the given level. Each step samples different inputs, up to a limit on their total number
-// of cells. Only some inputs have their cells merged before sending (see mergeFactor). The update
-// is therefore largest when inputs without merging use as much of that limit as possible.
+// node at the given level.
+//
+// The actual number depends on which inputs a step samples. Their total number of cells is limited,
+// and some inputs shrink further because their cells are merged before sending (see mergeFactor).
+// The worst case is a sample with as many unmerged cells as possible.
 func (e *Ensemble) maxSentCells(level int) (limit int) {
 	var sent []int
 	left, grouped := e.maxCells[level], 2+e.Bins
@@ -93,8 +96,8 @@ const binRangesOffset = 2
 func (e *Ensemble) leavesOffset() int     { return binRangesOffset + numBinRanges*len(e.Inputs) }
 func (e *Ensemble) histogramsOffset() int { return e.leavesOffset() + 2*e.outputs*(1<<e.Depth+1) }
 
-// countedCells returns the maximum number of histogram cells that a node computes in one training
-// step. The node may send fewer, because it can merge adjacent cells first.
+// countedCells returns the maximum number of histogram cells that a client computes in one training
+// step. Its update may have fewer cells, because adjacent cells can be merged before sending.
 func (e *Ensemble) countedCells() (n int) {
 	for level, room := range e.maxCells {
 		n += room * e.splitGradients << level
@@ -105,8 +108,8 @@ func (e *Ensemble) countedCells() (n int) {
 // stepPlan holds the random choices of one training step. They are derived from the parameters, so
 // the nodes and the coordinators compute the same plan.
 type stepPlan struct {
-	// levels lists the histograms to compute for each tree level, in decreasing order of their
-	// number of cells. A level's list is empty if no tree grows at that level in this step.
+	// levels lists the histograms to compute for each tree level, largest first. A level's list is
+	// empty if no tree grows at that level in this step.
 	levels   [][]histogramLayout
 	grouping []grouping // for each input, the mapping from bins to histogram cells
 	salt     uint64     // salt for the row hashes that drive stochastic rounding
@@ -120,9 +123,9 @@ type stepPlan struct {
 // The histograms are ordered by gradient, and then by tree node.
 type histogramLayout struct {
 	input                 int
-	cells, offset         int      // cells per histogram, and their offset, in the node's own buffer
-	merge                 grouping // maps the cells that a node computes to the cells that it sends
-	sentCells, sentOffset int      // cells per histogram, and their offset, in the update vector
+	cells, offset         int      // histogram size and position before merging cells
+	merge                 grouping // how adjacent cells are merged before they are sent
+	sentCells, sentOffset int      // histogram size and position in the update vector
 }
 
 // grouping maps bins to histogram cells. Bins 0 and 1 have their own cells. The higher bins are
@@ -145,8 +148,8 @@ func (g grouping) threshold(cell int) int {
 	return min(max(1+(cell-1)*g.stride-g.shift, 1), MaxBins)
 }
 
-// threshold converts a histogram cell of the update vector to a split threshold. It returns the
-// highest bin of the ordered input that falls into that cell.
+// threshold returns the split threshold for a cell of a histogram in the update vector. A cell may
+// cover several bins of an ordered input, and the threshold is the highest of those bins.
 func (p *stepPlan) threshold(h histogramLayout, cell int) int {
 	return p.grouping[h.input].threshold(min(h.merge.threshold(cell), h.cells-1))
 }
@@ -198,10 +201,11 @@ func (m *paramView) plan() stepPlan {
 	return p
 }
 
-// stride returns the number of bins that share one histogram cell of an input. A column with few
-// distinct values leaves its upper bins empty, so the cells are spread over the lower bins only.
-// For this purpose, the bins are divided into numBinRanges ranges. The training state records how
-// many of the lower ranges are needed to cover all rows, or 0 if that is not yet known.
+// stride returns how many of an input's bins share one histogram cell. A column with few distinct
+// values leaves its upper bins empty, so the cells cover only the bins that are in use.
+//
+// The training state records how far the used bins extend, on a scale from 1 to numBinRanges. The
+// value 0 means that this is not known yet.
 func (m *paramView) stride(input int) int {
 	in, reach := m.Inputs[input], wordAt(m.state[reachIndex+input])
 	if m.cells(input) > in.Bins {

@@ -54,10 +54,10 @@ func (a *neon) rowInt8() {
 	a.op("RET")
 }
 
-// columnsInt8 emits the code that computes the given number of outputs (columns) in one row of an
-// int8 matrix product. ARMv8.0 has no byte dot-product instruction, so products are widened to 16
-// bits. The sum of two products fits in 16 bits because no weight is -128. These sums are added
-// pairwise into two accumulators per column, which are combined at the end.
+// columnsInt8 emits code that computes the given number of columns in one row of an int8 matrix
+// product. ARMv8.0 has no dot-product instruction for bytes, so the code multiplies bytes into
+// 16-bit products and adds them in pairs. This cannot overflow, because no weight is -128. The
+// results are accumulated in two sums per column, which are added at the end.
 func (a *neon) columnsInt8(columns int) {
 	// Each constant is the number of the first vector register that holds values of that kind.
 	const weights, inputs, products, sums = 0, 24, 8, 16

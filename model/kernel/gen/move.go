@@ -28,8 +28,8 @@ func (g *generator) move() {
 	g.end()
 }
 
-// moveVectors emits code that copies the given number of vectors to the destination. If the
-// generated kernel is called with a non-zero `add` argument, the code adds them to the destination
+// moveVectors emits code that copies the given number of SIMD vectors to the destination. If the
+// kernel's `add` argument is non-zero at run time, the vectors are added to the destination
 // instead.
 func (g *generator) moveVectors(to, from operand.Mem, vectors int) {
 	var values []reg.VecVirtual

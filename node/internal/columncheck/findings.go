@@ -77,7 +77,7 @@ func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Finding
 			if m.Arrived != arrived {
 				n.EndImport()
 			}
-			n.Number(row[n.place]) // use the stored value, before it is clipped to the job's range
+			n.Number(row[n.place]) // check the raw value, without clipping it to the job's range
 		}
 		arrived = m.Arrived
 		if m.Part != store.Held {

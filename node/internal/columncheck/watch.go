@@ -47,17 +47,17 @@ type Watch struct {
 	log           *slog.Logger
 	file          sealedfile.File
 
-	// running is true while Run is active. Findings then leaves the scanning of large tables to
-	// Run.
+	// running is true while Watch.Run is active. Large tables are then scanned in the background by
+	// Watch.Run, and not by Watch.Findings.
 	running atomic.Bool
-	// requested is true if a caller has asked for findings since the last scan. Run then scans the
-	// tables even if the node is paused.
+	// requested is true if a caller has asked for findings since the last scan. It makes Watch.Run
+	// scan the tables even if the node is paused.
 	requested atomic.Bool
 
 	mu   sync.Mutex // guards the fields below, and each job's findings
 	jobs []*trackedJob
-	// sent holds the sums that this node sent in each job's statistics round. They are kept until
-	// the federation's statistics arrive, and are then subtracted from them.
+	// sent is a map of this node's contribution to each job's column statistics. When the
+	// federation's statistics arrive, this contribution is subtracted from them and then discarded.
 	sent map[string][]int64
 }
 
@@ -69,8 +69,8 @@ type trackedJob struct {
 	Digest     [32]byte // digest of the schema and the statistics
 	Schema     json.RawMessage
 	Usual      map[string]typicalBounds `json:",omitempty"`
-	// OddSince holds, for each column with an unusual magnitude, the day on which this was first
-	// detected.
+	// OddSince maps each column whose values are unusually large or small to the day on which that
+	// was first detected.
 	OddSince map[string]uint32 `json:",omitempty"`
 	// Ended is when the node learned that the job had ended. It is zero until then.
 	Ended time.Time `json:",omitzero"`
@@ -78,8 +78,8 @@ type trackedJob struct {
 	schema *schemas.Schema
 	found  Findings
 
-	// scanning is locked while the job's table is scanned, and guards the fields below. Lock it
-	// before Watch.mu.
+	// scanning is a mutex that is held while the job's table is scanned. It guards the fields
+	// below. If Watch.mu is needed too, lock this mutex first.
 	scanning sync.Mutex
 	table    *store.Store // the table that was last scanned
 	revision uint64
@@ -144,9 +144,9 @@ func (w *Watch) RecordSums(job string, sums []int64) {
 	w.sent[job] = slices.Clone(sums)
 }
 
-// Follow starts checking the node's rows against a job, which replaces any earlier job for the same
-// model. If the job's statistics are new and the table is small, it scans the table immediately.
-// stats is nil if the job has no statistics yet.
+// Follow starts checking the node's rows against a job. The job replaces any earlier job for the
+// same model. If the job's statistics are new and the table is small, Follow scans the table
+// immediately. `stats` is nil if the job has no statistics yet.
 func (w *Watch) Follow(ctx context.Context, job Job, stats *schemas.Statistics) {
 	if j := w.follow(job, stats); j != nil && w.isSmall(j) {
 		w.refresh(ctx, j)
@@ -176,15 +176,15 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 		old := w.jobs[at]
 		w.jobs = slices.Insert(slices.Delete(w.jobs, at, at+1), 0, old)
 		return nil
-	// The job has reverted to statistics that it used before, as it does after an unsuccessful
-	// trial. Keep the columns' current typical ranges.
+	// The job has reverted to column statistics that it used before, which happens after an
+	// unsuccessful trial run. Keep each column's current range of typical values.
 	case at >= 0 && w.jobs[at].Job == j.Job:
 		j.Digest = w.jobs[at].Digest
 		w.jobs = slices.Delete(w.jobs, at, at+1)
 	case at >= 0: // The job reuses the statistics of another job, so copy that job's typical ranges.
 		j.Usual = w.jobs[at].Usual
 	case stats != nil:
-		// own is nil if this node did not contribute to the statistics.
+		// The node's own statistics (`own`) are nil if it did not contribute to the federation's.
 		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job])
 		j.Usual = updateBounds(j.Usual, stats, own, job.Private)
 		delete(w.sent, j.Job)
@@ -326,8 +326,8 @@ func (w *Watch) logChanges(before, now Findings) {
 	}
 }
 
-// Run keeps the findings up to date until ctx is cancelled. While the node is paused, it scans only
-// on request.
+// Run keeps the findings up to date until ctx is cancelled. While the node is paused, Run scans the
+// tables only after a caller has asked for findings.
 func (w *Watch) Run(ctx context.Context, paused func() bool) {
 	w.running.Store(true)
 	defer w.running.Store(false)

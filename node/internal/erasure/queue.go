@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// slot is the interval at which the queue erases rows and sends confirmations. It is much
-	// longer than an erasure takes (seconds for a million rows), so the timing of a confirmation
-	// does not reveal how many rows were erased.
+	// slot is the interval at which the queue erases rows and sends confirmations. An erasure takes
+	// only seconds, even for a million rows, so it finishes well within one interval. The timing of
+	// a confirmation therefore does not reveal how many rows were erased.
 	slot = 5 * time.Minute
 	day  = 24 * time.Hour
 )
@@ -80,17 +80,17 @@ type Queue struct {
 
 	mu    sync.Mutex // guards the fields below
 	state queueState
-	// counted is when the node's total uptime (state.Ran) was last updated. It is zero while the
-	// node is not running.
+	// counted is the time at which the node's total uptime (state.Ran) was last updated. It is zero
+	// while the node is not running.
 	counted time.Time
 	// saved is the node's total uptime (state.Ran) as it was last written to disk. A crash can lose
 	// up to an hour of uptime, which only delays erasures.
 	saved time.Duration
-	// fresh lists the customers with new erasure orders whose cached predictions have not been
-	// deleted yet.
+	// fresh is the list of the customers in newly received erasure orders. A customer stays on the
+	// list until the cached predictions about that customer have been deleted.
 	fresh []string
-	// stale is true if the pending orders have changed, so that the set of hidden rows must be
-	// updated.
+	// stale is true if the pending erasure orders have changed since the set of hidden rows was
+	// last updated.
 	stale bool
 }
 
@@ -162,8 +162,8 @@ func (q *Queue) Enqueue(
 		switch e := b.find(o.Number); {
 		case i >= 0:
 			return q.Confirm(o.Number, b.Answers[i].Outcome, b.Answers[i].Gaps)
-		// The order is finished, but its outcome was not stored, because an older version of choir
-		// confirmed it. Report the outcome as lost.
+		// An older version of choir finished this order and did not store the outcome. Report the
+		// outcome as lost.
 		case e != nil && !e.isPending() && e.Outcome == "":
 			outcome = audit.OutcomeLost
 		case e != nil:
@@ -252,7 +252,7 @@ func (q *Queue) hide(ctx context.Context) error {
 	err := q.Rows.Suspend(ctx, ids, fresh, q.Incomplete.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Hiding failed. Put the customers with new orders back on the list, so that the next attempt
+	// The rows could not be hidden. Put the customers back in q.fresh, so that the next attempt
 	// still deletes their cached predictions.
 	if err != nil {
 		q.fresh, q.stale = append(q.fresh, fresh...), true
@@ -322,8 +322,8 @@ func (e *entry) finish(found *store.Owned, err error, now time.Duration) {
 	}
 }
 
-// Finish executes all pending orders immediately. It is used when a node leaves its federation but
-// keeps its other rows.
+// Finish executes all pending erasure orders immediately. It is used when a node leaves its
+// federation without deleting all of its data.
 func (q *Queue) Finish(ctx context.Context) error { return q.destroy(ctx, true) }
 
 // Cancel cancels pending orders, and makes their rows visible again. It is atomic: if any order

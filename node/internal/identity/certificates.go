@@ -27,7 +27,8 @@ func (id *Identity) HasOldRoot(chain [][]byte, now time.Time) bool {
 		who.Root != seal.Fingerprint(id.Trusted().Raw)
 }
 
-// Coordinator verifies a certificate chain. It must belong to a coordinator in the roster.
+// Coordinator verifies that a certificate chain belongs to a coordinator in the roster, and returns
+// that coordinator's identity.
 func (id *Identity) Coordinator(chain [][]byte, now time.Time) (seal.Identity, error) {
 	who, err := id.verified.VerifyChain(chain, id.Trusted(), now)
 	if err != nil {
@@ -74,7 +75,7 @@ func Issued(chain [][]byte) (t time.Time) {
 	return t
 }
 
-// NewestStart is like Issued, for parsed certificates.
+// NewestStart returns the latest NotBefore time of the given certificates.
 func NewestStart(certificates []*x509.Certificate) (t time.Time) {
 	for _, c := range certificates {
 		if c.NotBefore.After(t) {

@@ -42,8 +42,8 @@ func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Ack) error {
 	return o.Spool.drop(h)
 }
 
-// Reuse returns a payload's buffer to the memory pool. Call it after Record. It does nothing if an
-// Observer callback receives payloads, because the callback may have kept the buffer.
+// Reuse returns a payload's buffer to the memory pool. Call it after Outbox.Record. If an observer
+// callback receives payloads, Reuse does nothing, because the callback may still hold the buffer.
 func (o *Outbox) Reuse(payload []byte) {
 	if o.deps.Observe.Sending == nil && o.deps.Observe.Receipt == nil {
 		memory.Reuse(payload)

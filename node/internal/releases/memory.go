@@ -20,17 +20,17 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Served models count towards the node's memory limit. Coordinators can observe this accounting
-// indirectly, because it affects what the node downloads, declines and reports. Whether the node
-// accepts a new release or keeps the old one depends on its rows. If the rows are
-// privacy-protected, the accounting must not reveal that choice. Each model is then counted at the
-// size of the largest release that the node might be serving.
+// Served models count towards the node's memory limit. This accounting can leak information to the
+// coordinators, because it affects what the node downloads, declines and reports. In particular, it
+// could reveal whether the node accepted a new release, which depends on the node's rows. A node
+// with privacy-protected rows therefore does not record a model's actual size. It records the size
+// of the largest release that it might be serving.
 
 type size = acceptance.Size
 
-// sizeOf returns the memory that is needed to load and to serve the model in a file. Loading has
-// two phases, and the larger one counts. The first needs the decoded model and its file. The second
-// needs the decoded model and one predictor.
+// sizeOf returns the memory that is needed to load the model in a file, and to serve it. Loading
+// first holds the decoded model and the file, and then the decoded model and one predictor. The
+// memory for loading is the larger of these two amounts.
 func sizeOf(file []byte) (size, error) {
 	m, err := model.MemoryOf(file)
 	predictor := m.Predictor + m.Workspace
@@ -40,9 +40,10 @@ func sizeOf(file []byte) (size, error) {
 // minSize returns a lower bound on the memory usage of a model file of the given size.
 func minSize(bytes int64) size { return size{Served: bytes, Loading: 2 * bytes} }
 
-// estimateSize returns an upper estimate of the memory that a release's variant needs, before its
-// file is downloaded. The file of a pruned variant omits zero weights and so understates the
-// memory. Its estimate therefore also uses the size of the float32 variant.
+// estimateSize returns an upper estimate of the memory that a release's variant needs, without
+// downloading it. The estimate is based on the variant's file size. A pruned variant's file omits
+// zero weights, which still occupy memory, so its estimate also uses the float32 variant's file
+// size.
 func estimateSize(rel *audit.Released, v *audit.Variant) size {
 	bytes := int64(v.Bytes)
 	for _, whole := range rel.Variants {
@@ -57,9 +58,9 @@ func estimateSize(rel *audit.Released, v *audit.Variant) size {
 
 func (f *Follower) pool() *examples.Pool { return f.Evaluator.Examples }
 
-// memoryNeeded returns the total memory that all served models need while a release of size s is
-// being loaded for the named model. If successor is true, the total is also enough to load a future
-// release of the same size while this one is being served.
+// memoryNeeded returns the memory needed to load a release of size s for the named model, while all
+// current models are still served. If `successor` is true, the result is also enough to serve the
+// new release while loading another of the same size.
 func (f *Follower) memoryNeeded(model string, s size, successor bool) int64 {
 	own, others := f.pool().Served(model)
 	if successor {
@@ -75,10 +76,11 @@ func (f *Follower) fits(model string, s size, successor bool) bool {
 // errTooLarge indicates that a variant does not fit in the node's memory.
 var errTooLarge = errors.New("the release does not fit in the node's memory")
 
-// tryVariants calls the take callback with the preferred variant of a release. If the callback
-// returns errTooLarge, it tries the smaller variants, from largest to smallest. A variant fits only
-// if it also leaves enough memory to load the next release. Otherwise the node would alternate
-// between variants from one release to the next. The smallest variant is exempt from this rule.
+// tryVariants calls `take` with the preferred variant of a release. If that returns errTooLarge,
+// tryVariants tries the smaller variants, from largest to smallest.
+//
+// Every variant except the smallest must leave enough free memory to load the next release as well.
+// Without this rule, the node would switch between variants with every release.
 func (f *Follower) tryVariants(
 	rel *audit.Released, wanted *audit.Variant, take func(v *audit.Variant, successor bool) error,
 ) error {
@@ -124,8 +126,8 @@ func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *example
 // memoryShortage describes a release or variant that the node lacks the memory to serve.
 type memoryShortage struct {
 	text string // message for the node owner
-	// fallback is the message for operators. It is set only if the node serves a smaller variant
-	// instead.
+	// fallback is the message for operators if the node serves a smaller variant than it prefers.
+	// Otherwise it is empty.
 	fallback string
 }
 
@@ -143,8 +145,8 @@ func (f *Follower) recordShortage(rel *audit.Released, does string, short error)
 	f.offers.setShortage(rel.Model, memoryShortage{text: text})
 }
 
-// Shortages returns a message for each release that the node lacks the memory to serve, including
-// how to fix it. The messages are sorted by model.
+// Shortages returns a message for each release that does not fit in the node's memory. Each message
+// includes a fix. The messages are sorted by model.
 func (f *Follower) Shortages() (texts []string) {
 	f.offers.mu.Lock()
 	defer f.offers.mu.Unlock()
@@ -195,12 +197,13 @@ func (f *Follower) fetchFitting(
 	return body, done, err
 }
 
-// heldCheckInterval is how often Follower.claim checks whether updates in masked rounds still
-// occupy the memory that is needed to load a release.
+// heldCheckInterval is the polling interval while Follower.claim waits for masked rounds to free
+// enough memory to load a release.
 const heldCheckInterval = 100 * time.Millisecond
 
-// claim reserves the memory to load a release, until the caller calls done. If updates that are
-// waiting to be masked occupy too much memory, it waits for them to free it.
+// claim reserves the memory to load a release. Call the returned function to free it. If the node's
+// updates for masked rounds occupy too much memory, claim waits until enough of that memory is
+// freed.
 func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err error) {
 	if done, err = f.pool().Claim(ctx, bytes, nil); err != nil {
 		return nil, err
@@ -217,9 +220,10 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 	}
 }
 
-// countCandidate keeps the node's memory accounting from revealing whether it accepts a new
-// release. Call it before evaluating the release. It accounts for the model at the larger of the
-// old and the new release's size, whichever is served afterwards.
+// countCandidate prevents the node's memory accounting from revealing whether the node accepts a
+// new release. It records the size of the old or the new release, whichever is larger. That size
+// stays recorded even if the node then serves the smaller one. Call it before evaluating the new
+// release.
 //
 // This is needed only if the node's rows are privacy-protected and a release is already in use.
 // Otherwise countCandidate does nothing and returns false.
@@ -240,10 +244,10 @@ func (f *Follower) count(name string, s size) {
 	f.loading[name] = s.Loading
 }
 
-// countServed records the memory that a model's served release actually uses. The zero size means
-// that no release is served. Call it only if the coordinators may learn which release the node
-// serves. If the model now uses less memory than before, countServed retries other models' releases
-// that did not fit.
+// countServed records the actual memory usage of a model's served release. A size of zero means
+// that no release is served. Do not call it if the served release must be kept secret from the
+// coordinators. If the model's memory usage has decreased, countServed retries other models'
+// releases that were too large.
 func (f *Follower) countServed(name string, s size) {
 	was, _ := f.pool().Served(name)
 	f.count(name, s)
@@ -266,17 +270,17 @@ func (f *Follower) countRecalled() {
 	}
 }
 
-// isHidden reports whether the coordinators must not learn which release of a model is in use. That
-// is the case if the choice depended on privacy-protected rows.
+// isHidden reports whether the node must conceal from the coordinators which release of a model it
+// serves. This is required if the node used privacy-protected rows to choose the release.
 func (f *Follower) isHidden(name string) bool {
 	_, hidden := f.Evaluator.Largest()[name]
 	return hidden
 }
 
-// retryFallbacks tries again to install the preferred variant of each release that is served in a
-// smaller variant for lack of memory. It skips the model that the argument names. It also skips
-// models for which isHidden is true, because requesting a release would reveal that the node serves
-// it.
+// retryFallbacks tries again to install the preferred variant of each release for which the node
+// had too little memory. It skips the model named by `except`. It also skips models whose served
+// release must be kept secret (see isHidden), because the download would reveal that release to the
+// coordinators.
 func (f *Follower) retryFallbacks(except string) {
 	for _, m := range f.Server.InUse() {
 		if m.Name != except && f.isFallback(m.Variant) && !f.isHidden(m.Name) {
@@ -285,18 +289,19 @@ func (f *Follower) retryFallbacks(except string) {
 	}
 }
 
-// isFallback reports whether the node can only be serving the given variant because the preferred
-// one did not fit in memory. It returns false for the configured variant, and for those that
-// variantOf selects when the configured one is not published.
+// isFallback reports whether serving the given variant implies that the preferred variant did not
+// fit in memory. It returns false for the configured variant. It also returns false for int8 or
+// float32 if variantOf could have chosen it as a substitute for an unpublished variant.
 func (f *Follower) isFallback(variant string) bool {
 	return variant != f.Variant && variant != model.VariantFloat32 &&
 		(variant != model.VariantInt8 || f.Variant == model.VariantFloat32)
 }
 
-// countHidden restores the memory accounting at startup for the models whose served release must be
-// hidden from the coordinators (see isHidden). Each is counted at the size of the largest release
-// that the node might be serving. If that size no longer fits, the saved release is removed, and
-// the node downloads the model again when the coordinators next announce it.
+// countHidden restores the memory accounting at startup. It handles the models whose served release
+// must be kept secret from the coordinators (see isHidden). For each such model, it records the
+// size of the largest release that the node might be serving. If that size exceeds the memory
+// limit, it removes the saved release. The node then downloads the model again when the
+// coordinators next announce it.
 func (f *Follower) countHidden() {
 	largest := f.Evaluator.Largest()
 	for _, name := range slices.SortedFunc(maps.Keys(largest), func(a, b string) int {

@@ -48,15 +48,15 @@ func (w *Witness) Verify(ctx context.Context, proof []byte) (audit.Record, error
 // provenRecall lets a revoked node verify that a recall order is in the audit log. It returns the
 // order, or nil if the proof is invalid or is for another kind of record.
 //
-// A revoked node must still delete recalled models, but it receives neither consistency proofs nor
-// new rosters. Its roster may therefore be old, with keys that an earlier root certificate
-// certified. For this reason, all known root certificates are tried.
+// A revoked node must still delete recalled models, but it no longer receives consistency proofs or
+// new rosters. Its roster may therefore date from an earlier root certificate, so provenRecall
+// tries all known root certificates.
 func provenRecall(
 	p audit.Proof, roster audit.Roster, roots seal.Lineage, now time.Time,
 ) *audit.Order {
 	for _, root := range slices.Backward(roots.Roots()) {
-		// The error can be ignored. If no root certificate verifies the proof, the caller verifies
-		// it again and reports the error.
+		// The error can be ignored. If the proof fails with every root certificate, the caller
+		// checks the proof again and reports the error.
 		record, _ := p.Verify(roster, root, now)
 		if o, ok := record.(*audit.Order); ok && o.Action == audit.OrderRecall {
 			return o

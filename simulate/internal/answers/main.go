@@ -71,8 +71,8 @@ func run(ctx context.Context, path string, files dataset.DataSettings, seed uint
 // federated model and with the personal model of the row's node.
 func predict(ctx context.Context, m *model.Model, d *dataset.Dataset) (all predictions, err error) {
 	p, validation := m.Predictor(), byNode(d.ValidationRows, d.ValidationOwners)
-	// For each node that has training rows, adjust holds a function that turns the federated
-	// model's predictions into those of the node's personal model.
+	// `adjust` has one function for each node with training rows. The function converts the
+	// federated model's predictions to those of the node's personal model.
 	adjust := map[int32]func([]schemas.Row, []float32){}
 	for node, train := range byNode(d.TrainRows, d.Columns[d.Natural]) {
 		own, err := personal.Adapt(ctx, m, p, train, validation[node])

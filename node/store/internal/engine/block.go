@@ -9,8 +9,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Block describes a group of rows from one import. It is an entry in the table's index (the
-// directory). It is immutable: changing the rows creates a new Block with the same Place.
+// Block describes a group of rows from one import. The table's index (the directory) has one Block
+// for each such group. A Block is immutable: changing its rows creates a new Block with the same
+// sequence number (Place).
 type Block struct {
 	// Place is the block's sequence number. It identifies the block for as long as the block has
 	// rows, even across a backup and restore. The blocks of an import are ordered by Place.
@@ -25,8 +26,8 @@ type Block struct {
 	// marks records which rows are hidden and why. It is the run-length encoding of each row's
 	// Meta.Hidden, and is nil if no row is hidden.
 	marks []byte
-	// hintSum is a checksum of the block's feedback keys, or 0 if the block holds no feedback. It
-	// is used to detect that the feedback index is out of date; see DB.hintDrift.
+	// hintSum is a checksum of the prediction identifiers (FeedbackKey) in the block's rows, or 0
+	// if there are none. It is used to detect an outdated feedback index; see DB.hintDrift.
 	hintSum uint64
 }
 
@@ -132,7 +133,7 @@ func (b *Block) HasHidden() bool { return b.hidden > 0 }
 // the block had the same visible rows both times. This is guaranteed only if the store stayed open
 // and no rows were erased in between.
 type BlockVersion struct {
-	Place uint64 // the Block.Place, which stays the same when the block's rows change
+	Place uint64 // the block's sequence number, which does not change with its rows
 
 	blob   uint64
 	hidden int32

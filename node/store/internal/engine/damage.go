@@ -16,8 +16,8 @@ import (
 type knownDamage struct {
 	mu    sync.Mutex      // guards the fields below
 	blobs map[uint64]bool // blob ids of damaged blocks
-	// pages describes damage to the file's pages or to its directory entries. While it is not nil,
-	// all writes fail.
+	// pages is the error for damage to the file's pages or directory entries, or nil if none is
+	// known. While it is set, all writes fail.
 	pages error
 }
 
@@ -39,7 +39,8 @@ func (d *knownDamage) set(b *Block, damaged bool) {
 // from 1, and the number of damaged rows.
 type damagedRows struct{ first, count int }
 
-// in returns the known damaged rows of each import in the state st, keyed by import id.
+// in is a lookup of the rows that are known to be damaged in the given state. The result is keyed
+// by import id.
 func (d *knownDamage) in(st *State) map[string]damagedRows {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -174,9 +175,9 @@ func (db *DB) checkDirectory() error {
 	})
 }
 
-// VerifyPages checks the file's pages as Open does. The through callback wraps the file's reader,
-// for example to limit the read rate. A page that is written concurrently can appear damaged, so a
-// failed check is repeated with writes blocked.
+// VerifyPages runs the same check of the file's pages as Open. The `through` callback wraps the
+// file's reader, for example to limit the read rate. A concurrent write can make a page appear
+// damaged, so a failed check is repeated with writes blocked.
 func (db *DB) VerifyPages(ctx context.Context, through func(io.ReaderAt) io.ReaderAt) error {
 	if checkPagesBy(db.path, through) == nil || ctx.Err() != nil {
 		return nil

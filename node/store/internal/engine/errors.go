@@ -16,7 +16,7 @@ var (
 	ErrDiskFull  = errors.New("the disk is full; free some disk space and try again")
 	ErrNoSchema  = errors.New("the store has no schema yet")
 	ErrHoldsRows = errors.New("the table already has rows; restore into an empty store")
-	// ErrNotStored matches the error of a transaction that failed to write to disk.
+	// ErrNotStored indicates that a transaction could not be written to disk.
 	ErrNotStored = errors.New("the store could not be written")
 	// ErrDamaged matches every error that is caused by a damaged file.
 	ErrDamaged = errors.New("the file is damaged")
@@ -77,8 +77,8 @@ func withRepairHint(err error) error {
 	return err
 }
 
-// DiskError wraps system errors for a full disk in ErrDiskFull, and those for a file that is too
-// large to map into memory in ErrTooLarge. It returns other errors unchanged.
+// DiskError classifies a system error. It wraps the error in ErrDiskFull if the disk is full, and
+// in ErrTooLarge if the file is too large to map into memory. It returns other errors unchanged.
 func DiskError(err error) error {
 	if isTooLarge(err) && !errors.Is(err, ErrTooLarge) {
 		return fmt.Errorf("%w: %w", ErrTooLarge, err)

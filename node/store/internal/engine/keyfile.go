@@ -19,22 +19,24 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// keyFile manages the file that holds the wrapping key, which encrypts the table's index. The file
-// is next to the store, and is encrypted with the node's data key. Every change writes a new file
-// and then overwrites the old file in place, so that no copy of a removed key remains. (Some disks
-// remap writes, and may keep the old blocks for a while.) Callers must hold the edit lock.
+// keyFile manages the file that holds the wrapping key, which is the key that encrypts the table's
+// index. The file is next to the store, and is encrypted with the node's data key. Callers must
+// hold the edit lock.
+//
+// Every change replaces the file and then overwrites the old file's contents, so that no copy of a
+// removed key remains. (Some disks remap writes, and may keep the old blocks for a while.)
 //
 // The file also holds a spare wrapping key, so that rows can be removed even when the key file
-// cannot be written. The file may also contain keys of another store, which may just have been
-// moved away temporarily. Such keys are kept until rows are next destroyed.
+// cannot be written. Keys that belong to another store are kept until rows are next destroyed,
+// because that store may only have been moved away temporarily.
 type keyFile struct {
 	path string
 	box  *seal.Box
 	// keys holds the encryption keys, indexed by the string form of keyName. In the previous file
 	// format (layout 2), each import had its own key, indexed by import id.
 	keys map[string][]byte
-	// texts is true if the file's version is keysOfTexts, which marks a table that stores original
-	// texts.
+	// texts is a flag that is set if the table stores the original text of its text columns. The
+	// key file then has the version keysOfTexts.
 	texts       bool
 	beforeWrite func() error
 }
@@ -48,12 +50,12 @@ type keyName struct {
 func (n keyName) String() string { return fmt.Sprintf("%s.%d", n.store, n.generation) }
 func (n keyName) next() keyName  { return keyName{n.store, n.generation + 1} }
 
-// Versions of the key file. Older versions of choir, which support only file format 2, read the key
-// file first. They reject the store if they do not recognise the key file's version.
+// Versions of the key file. They also stop old versions of choir from opening a store in a newer
+// format: choir reads the key file first, and rejects the store if the version is unknown.
 const (
 	keysOfLayout2 = 1
 	keysOfLayout3 = 3
-	keysOfTexts   = 4 // file format 3, for a table that stores original texts
+	keysOfTexts   = 4 // like keysOfLayout3, but the table also stores original texts
 )
 
 // openKeyFile reads the key file. If the file is missing or damaged, the error matches
@@ -142,18 +144,18 @@ func (k *keyFile) hasLater(than keyName) bool {
 	return false
 }
 
-// add creates the named wrapping key and writes it to the key file. It also creates a spare key,
-// which renew uses if rows must be destroyed while the disk is full.
+// add creates the named wrapping key and writes it to the key file. It also creates a spare key.
+// keyFile.renew uses the spare key if rows must be destroyed while the disk is full.
 func (k *keyFile) add(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()], keys[name.next().String()] = k.box.NewKey(), k.box.NewKey()
 	return k.write(keys)
 }
 
-// renew creates the new wrapping key for a commit that destroys rows. If the disk is too full to
-// write the key file, renew uses the spare key that is already in the file. The spare key is only a
-// last resort, because older copies of the key file contain it, and an interrupted commit may have
-// encrypted pages with it.
+// renew creates a new wrapping key for a commit that destroys rows. If the disk is too full to
+// write the key file, renew uses the spare key that is already in the file. A new key is safer than
+// the spare key for two reasons. Older copies of the key file contain the spare key, and an
+// interrupted commit may already have encrypted pages with it.
 func (k *keyFile) renew(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()] = k.box.NewKey()
@@ -161,8 +163,8 @@ func (k *keyFile) renew(name keyName) error {
 	switch asBefore := errors.Is(err, errKeysUnchanged); {
 	case asBefore && diskspace.IsFull(err) && k.keys[name.String()] != nil:
 		return nil
-	// write failed, but may already have replaced the key file. The spare key may no longer be on
-	// disk, so it must not be used.
+	// k.write failed, but it may already have replaced the key file. Discard the spare key, because
+	// it may no longer be on disk.
 	case err != nil && !asBefore:
 		delete(k.keys, name.String())
 	}
@@ -190,8 +192,7 @@ func (k *keyFile) markTexts() error {
 }
 
 // newPath returns the temporary path at which a new key file is written. If a crash leaves a file
-// at this path, Open overwrites and deletes it. Otherwise the file would keep copies of keys that
-// are later destroyed.
+// there, Open overwrites and deletes it, so that no copy of a destroyed key can survive.
 func (k *keyFile) newPath() string { return k.path + ".new" }
 
 // errKeysUnchanged marks an error from keyFile.write that occurred before the file was replaced.

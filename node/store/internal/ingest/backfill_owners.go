@@ -17,10 +17,12 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// An erasure cannot find a row that does not record its row owner (the customer). There are two
-// remedies: a later import fills in (backfills) the missing owners, and the node owner destroys the
-// rows that still have no owner. This file implements the backfill for tables without a key. In
-// tables with a key, the upsert fills in the owners when it replaces the rows.
+// Each row can record its owner, which is the customer whom it describes. An erasure cannot find
+// rows that lack this value. A later import can fill in (backfill) the missing owners, and the
+// person who runs the node can destroy any rows that still have none.
+//
+// This file implements the backfill for tables without a key column. Tables with a key column do
+// not need it, because an import replaces their rows.
 
 // mayGainOwners reports whether importing the file of import r a second time could fill in missing
 // row owners. This is possible if the schema has changed since r was imported, and some rows of r
@@ -82,10 +84,9 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 		func(b *engine.Block) bool { return n.old != nil && b.ImportID != n.old.ID })
 	lacks, kinds := missingIdentifiers(n.tx.Schema()), map[string]bool{}
 	err = n.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
-		// Collect the combinations of missing key and owner columns that occur in the stored rows.
-		// Rows with no such column missing are included only when the same file is imported again.
-		// If they equal rows of a different file, the check for overlapping files reports that
-		// instead.
+		// Find out which combinations of key and owner columns are missing from the stored rows.
+		// Rows that lack none of these columns are included only if the same file is being imported
+		// again. For a different file, the check for overlapping files handles such rows.
 		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) &&
 			!kinds[string(names)] {
 			kinds[string(names)] = true
@@ -108,9 +109,10 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	return recognised, nil
 }
 
-// pair fills in the owners of the stored rows that lack the named columns. It leaves an import
-// unchanged if its rows might equal the file's rows only by coincidence. It returns the number of
-// matched rows, or 0 if no row gains an owner.
+// pair matches stored rows with equal rows of the file, and copies the missing owners from the
+// file. It handles only stored rows that lack the columns in `names`. It skips an import whose rows
+// might match only by coincidence. It returns the number of matched rows, or 0 if no owner was
+// copied.
 func (n *ownerBackfill) pair(
 	ctx context.Context, blocks []*engine.Block, names string, counts table.Predicate,
 ) (int, error) {
@@ -138,9 +140,9 @@ func (n *ownerBackfill) pair(
 	return pairs.Len(), n.write(ctx, gains)
 }
 
-// collect determines the owner values to copy from the file to the matched stored rows. It adds one
-// record per value to the gains argument. Each record holds the location of the stored row, the
-// offset of the owner column within that row, and the owner's value.
+// collect finds the owner values to copy from the file to the matched stored rows. For each value,
+// it adds a record to `gains`. The record holds the stored row's location, the owner column's
+// offset in that row, and the value.
 func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
 	var places []int
 	for k, name := range n.owners.Names() {
@@ -159,8 +161,8 @@ func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorte
 	})
 }
 
-// write copies owner values into the stored rows, and rewrites each affected block once. The gains
-// argument holds the values that collect produced, and must not be empty.
+// write copies owner values into the stored rows, and rewrites each affected block once. The values
+// are in `gains`, which ownerBackfill.collect fills and which must not be empty.
 func (n *ownerBackfill) write(ctx context.Context, gains *sorter.Sorter) error {
 	var rows engine.Rows
 	err := gains.Each(func(r *sorter.Record) (err error) {

@@ -20,8 +20,8 @@ const (
 	fromIndex = 1 << 31
 )
 
-// salvageIndex adds the readable entries of a damaged index to a sorter, and removes the index. If
-// the index is intact, salvageIndex keeps it and returns false.
+// salvageIndex copies the readable entries of a damaged index to the given sorter, and then removes
+// the index. If the index is intact, salvageIndex changes nothing and returns false.
 func (tx *Tx) salvageIndex(name string, to *sorter.Sorter) (_ keyindex.Loss, ok bool, _ error) {
 	names := tx.Base().ValueNames(name)
 	if keyindex.IsWhole(indexValues{tx}, name, names) {
@@ -69,10 +69,10 @@ func (tx *Tx) writeIndex(name string, entries *sorter.Sorter) (recovered int, er
 
 // IndexRepair is the result of the repair of a damaged index.
 type IndexRepair struct {
-	Name  string // name of the index, for DescribeValue
+	Name  string // internal name of the index; DescribeValue makes it readable
 	Lossy bool   // some entries are lost permanently
-	// Share is the fraction of all possible keys that lie in ranges where entries may have been
-	// lost. It is set only for the key index.
+	// Share is the fraction of the row key space in which index entries may have been lost. It is
+	// set only for the index of row keys.
 	Share float64
 }
 
@@ -89,10 +89,12 @@ func (tx *Tx) RepairTokenIndex() (*IndexRepair, error) {
 	return &IndexRepair{Name: tokenIndexName, Lossy: loss.Entries > 0}, err
 }
 
-// RepairKeyIndex rebuilds a damaged key index from its intact pages and from the stored rows. Each
-// row records when its key was first seen, so its entry can be recreated. The entries of removed
-// rows cannot be recreated. If any entries may still be missing, RepairKeyIndex records the
-// affected key ranges (see keyGapsName). It returns nil if the index is intact.
+// RepairKeyIndex rebuilds the index of row keys if it is damaged. It returns nil if the index is
+// intact.
+//
+// It uses the index's intact pages and the stored rows. The entry of a stored row can be recreated,
+// because the row records when its key was first seen. The entry of a removed row cannot. If
+// entries may still be missing, RepairKeyIndex records the affected key ranges (see keyGapsName).
 func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
 	entries := tx.NewSorter()
 	defer entries.Close()

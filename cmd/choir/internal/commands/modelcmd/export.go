@@ -78,7 +78,7 @@ type exportResult struct {
 	Format  string `json:"format"`
 }
 
-// Run exports a variant of a release or a file.
+// Run exports a model, which it takes from a release or from a model file.
 func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	c.Format = cmp.Or(c.Format, modelfile.FormatOf(c.To))
 	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {

@@ -49,7 +49,8 @@ func pushedHint(
 	return fmt.Sprintf("run choir model rollback %s --to %d to restore it", r.Model, r.Version)
 }
 
-// printRollout reports whether the release became a canary, and warns if --canary had no effect.
+// printRollout prints a message if the release became a canary, or a warning if --canary had no
+// effect.
 func (c *pushCommand) printRollout(w io.Writer, r *choirv1.Release) {
 	switch {
 	case r.Canary != nil:

@@ -19,8 +19,8 @@ import (
 // named "day" takes precedence.
 const byDay = "day"
 
-// spec builds the job specification for the query from the flags, leaving its name empty. It
-// returns nil with --resume.
+// spec builds the query's job specification from the flags, and leaves the job's name empty. It
+// returns nil if --resume is set, because that query is already defined.
 func (c *Command) spec(now time.Time) (*choirv1.JobSpec, error) {
 	switch asks := !c.isSummary() || len(c.Where) > 0 || c.Schema+c.From+c.To+c.Purpose != ""; {
 	case c.Resume != "" && asks:

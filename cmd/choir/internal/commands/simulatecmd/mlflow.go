@@ -24,9 +24,9 @@ type tracker struct {
 	round int         // the last round that was logged
 }
 
-// start opens the MLflow run if it is not open yet. The begun argument is true if the simulation
-// has started. A started simulation with an output directory takes the MLflow run's ID from that
-// directory, so that --resume continues the same MLflow run. In all other cases, the ID is random.
+// start opens the MLflow run if it is not open yet. If the simulation has started (`begun`) and has
+// an output directory, the MLflow run's ID comes from that directory. This lets --resume continue
+// the same MLflow run. In all other cases, the ID is random.
 func (t *tracker) start(begun bool) {
 	if t.run != nil {
 		return
@@ -103,8 +103,7 @@ func (t *tracker) reportResult(r *simulate.Result) {
 		final := t.rounds.metrics(simulate.Point{Accuracy: r.Final.Accuracy, Loss: r.Final.Loss,
 			AUC: r.Final.AUC})
 		delete(final, "updates")
-		// If several of these maps contain the same metric name, MLflow gets the value from the
-		// first such map.
+		// If a metric name occurs in more than one of these maps, the first map takes precedence.
 		for _, metrics := range []map[string]float64{r.Figures, final, r.Metrics} {
 			for name, value := range metrics {
 				t.run.Metrics("final."+name, last, now, value)

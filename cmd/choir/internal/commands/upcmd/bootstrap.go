@@ -19,9 +19,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// passphraseFile is the file that stores the root key's passphrase. choir up generates a random
-// passphrase, so it does not have to prompt for one. A random passphrase is also strong enough for
-// a low scrypt work factor.
+// passphraseFile is the file that stores the root key's passphrase. To avoid prompting the user,
+// `choir up` generates a random passphrase. Such a passphrase cannot be guessed, so a low scrypt
+// work factor is sufficient.
 const (
 	passphraseFile       = "root.passphrase"
 	passphraseWorkFactor = 10
@@ -52,7 +52,8 @@ func (d *deployment) writeCoordinatorConfig() error {
 			address = known.Addresses[0]
 		}
 	} else if cli.Exists(d.folder.RootKey()) {
-		// The context cannot be read, so take the existing federation's name from its root key.
+		// The operator's context directory cannot be read, so take the federation's name from the
+		// root key's certificate.
 		if root, unreadable := d.readRoot(); unreadable == nil {
 			cluster = root.Certificate().Subject.CommonName
 		}

@@ -106,8 +106,8 @@ func shortPath(path string) string {
 	return path
 }
 
-// gitignoreText keeps keys and data out of git. Do not change its first line, which ignoreInGit
-// looks for in existing files.
+// gitignoreText is the .gitignore content that keeps secret keys and data out of git. Do not change
+// its first line, because ignoreInGit uses that line to detect that the text was already added.
 const gitignoreText = `# Keys and rows, which choir up keeps out of git.
 /context/
 /coordinator/

@@ -17,9 +17,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job must never keep training with weaker privacy protection than job.yaml specifies. choir up
-// therefore pauses such a job, whether or not the file can be applied. Nodes keep serving the job's
-// last release.
+// A job must never keep training with weaker privacy protection than job.yaml specifies. `choir up`
+// therefore pauses such a job, even if it cannot apply the settings in job.yaml. Nodes keep serving
+// the job's last release.
 
 // protectionGap describes privacy protection that job.yaml specifies but a submitted job lacks. The
 // zero value means that nothing is missing.
@@ -78,10 +78,12 @@ func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	return gap, nil
 }
 
-// pauseBeforeStart pauses jobs that have weaker privacy protection than job.yaml specifies, before
-// an overdue run can start. It gives up if the coordinators do not respond soon. That is safe,
-// because no round can start while a majority of the coordinators is unavailable. It ignores
-// errors, because deployment.train later tries again and reports any error.
+// pauseBeforeStart pauses jobs that have weaker privacy protection than job.yaml specifies. It is
+// called early, so that such a job cannot start an overdue run.
+//
+// It gives up if the coordinators do not respond soon. That is safe, because no round can start
+// without a majority of the coordinators. Errors are ignored, because deployment.train tries again
+// later and reports them.
 func (d *deployment) pauseBeforeStart(ctx context.Context) {
 	if d.state.Job == d.jobOnDisk || !d.requiresProtection() {
 		return
