@@ -29,8 +29,9 @@ type nodesService struct {
 	heads choirv1.HeadsServer
 }
 
-// awaitAttempt waits briefly until this replica has applied the opening of an attempt. The node may
-// have received its task from a replica that is further ahead.
+// awaitAttempt waits briefly until this coordinator's replicated state shows that the attempt has
+// started. The node may have received its task from another coordinator that has applied more of
+// the Raft log.
 func (c nodesService) awaitAttempt(ctx context.Context, key attempt.ID) (*state.State, error) {
 	ctx, cancel := context.WithTimeout(ctx, replicaLagTimeout)
 	defer cancel()
@@ -48,7 +49,8 @@ func (c nodesService) awaitAttempt(ctx context.Context, key attempt.ID) (*state.
 	return s, nil
 }
 
-// GetOutcome returns the outcome of a previously uploaded update, according to the applied log.
+// GetOutcome returns the outcome of a previously uploaded update, according to this coordinator's
+// copy of the replicated state.
 func (c nodesService) GetOutcome(
 	ctx context.Context, req *choirv1.OutcomeRequest,
 ) (*choirv1.Outcome, error) {

@@ -52,8 +52,9 @@ type payloadScanner struct {
 	block    []int32
 
 	vector int // index of the vector being read
-	// squaredNorm is the sum of the squares of the current vector's values so far. They are added
-	// in the same order as in checkVector, so both compute the same norm.
+	// squaredNorm is the sum of the squares of the values read so far from the current vector. The
+	// squares are summed in the same order as in checkVector, so that the two results are
+	// identical.
 	squaredNorm float64
 }
 
@@ -112,9 +113,9 @@ func (c *payloadScanner) begin(length int) {
 	}
 }
 
-// check validates the next values of the vector that is being read. It receives the index of the
-// first value, or -1 if the index is unknown. If narrow is true, the values are already known to be
-// within the allowed range, and the range check is skipped.
+// check validates the next values (q) of the vector that is being read. `at` is the index of q[0]
+// in the vector, or -1 if unknown. If `narrow` is true, the values are known to be in range, and
+// the range check is skipped.
 func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 	limit := c.shape.maxMagnitude()
 	if !narrow {
@@ -136,9 +137,9 @@ func (c *payloadScanner) check(q []int32, at int, narrow bool) {
 
 func (c *payloadScanner) adds() bool { return c.into != nil && c.shapeErr == nil }
 
-// accumulate validates the next values of the vector that is being read, starting at the given
-// index. If the scanner is building a sum and the payload is valid so far, it also adds the values
-// to the sum. If narrow is true, the values are already known to be within the allowed range.
+// accumulate validates the next values (q) of the vector that is being read. If the scanner is
+// building a sum and the payload is valid so far, it also adds them to the sum. `at` is the index
+// of q[0] in the vector. If `narrow` is true, the values are known to be in range.
 func (c *payloadScanner) accumulate(q []int32, at int, narrow bool) {
 	c.check(q, at, narrow)
 	if c.adds() {
@@ -160,9 +161,9 @@ func (c *payloadScanner) dense(v *intReader[int32]) int {
 }
 
 // sparse reads one vector in the sparse encoding (see writeSparse) and returns the vector's length.
-// That encoding lists the lengths of the runs of zeros and non-zeros before the values. If the
-// values are to be added to a sum, the run lengths are kept in memory, still encoded, to determine
-// each value's position.
+// The encoding has two parts: the lengths of the alternating runs of zeros and non-zeros, and then
+// the non-zero values. When adding the vector to a sum, the scanner buffers the encoded run
+// lengths, because they give the position of each value.
 func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	length := r.Uint()
 	if length > uint64(maxN) {
@@ -202,12 +203,12 @@ func (c *payloadScanner) sparse(r *canon.Reader, f wireFormat, maxN int) int {
 	return int(length)
 }
 
-// sparseAdder adds the values of a sparse vector to a sum, at the positions given by the vector's
-// runs. The runs must already be validated.
+// sparseAdder adds the values of a sparse vector to a sum. It finds their positions from the
+// vector's run-length encoding, which must already have been validated.
 type sparseAdder struct {
 	runs     *intReader[int32]
 	block    []int32 // buffer for run lengths; its length is even
-	pairs    []int32 // run lengths in block that have not been used yet
+	pairs    []int32 // the part of the buffer that has not been used yet
 	at, left int     // index of the next coordinate, and number of values left in its run
 }
 

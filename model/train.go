@@ -34,15 +34,15 @@ type Schedule = nn.Schedule
 
 // Private configures differentially private training with DP-SGD (Abadi et al. 2016, Algorithm 1).
 // The privacy unit is one example, or all examples of one user. Each step sums the clipped
-// gradients of a sample of units. Adjust, TrainConfig.Clip and the optimiser see this sum only
-// after Noise has been applied.
+// gradients of a sample of units. Private.Noise is applied to the sum before TrainConfig.Adjust,
+// TrainConfig.Clip or the optimiser sees it.
 //
-// No error depends on the examples, and the set of examples may be empty. A unit contributes
-// nothing if one of its targets or ids is out of range, or if an input, a loss or its squared
-// gradient norm is not finite.
+// The examples never cause an error, even if there are none. A unit is skipped if it has a target
+// or id that is out of range. It is also skipped if one of its inputs, one of its losses or its
+// squared gradient norm is not finite.
 //
-// Dropout is disabled, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are
-// ignored. A learning rate schedule treats each step as an epoch.
+// Dropout is disabled, and Training.Loss stays 0. TrainConfig.Epochs, TrainConfig.Seed and the
+// trainer's batch size are ignored. A learning rate schedule treats each step as an epoch.
 type Private = nn.Private
 
 // Source streams examples in small batches, so that they need not all be in memory.
@@ -70,8 +70,8 @@ type Trainer struct {
 	// trees. It is nil if the model learns only by gradient descent.
 	tally     family.Tally
 	gradients *nn.Trainer // nil if no part of the model is trained by gradient descent
-	// cache holds data derived from the training examples, for reuse in later boosting rounds.
-	// Train clears it if the hash of the examples differs from digest.
+	// cache holds data derived from the training examples, for reuse in later boosting rounds. The
+	// `digest` field is the hash of those examples. Train clears the cache when the hash changes.
 	cache  family.Cache
 	digest uint64
 	seed   maphash.Seed
@@ -256,18 +256,18 @@ func (n *Network) CheckPrivate() error {
 }
 
 // Proximal returns FedProx's proximal term (Li et al. 2020, §3.2), for use as TrainConfig.Adjust.
-// The term pulls the parameters towards the global parameters by mu times their difference. The
-// function retains global but does not modify it.
+// It adds mu·(params − global) to the gradient, which pulls the parameters towards the global ones.
+// The returned function keeps a reference to the `global` slice, but does not modify it.
 func Proximal(global []float32, mu float64) func(at int, params, grad []float32) {
 	return nn.Proximal(global, mu)
 }
 
-// DrawNegatives samples negative items for a recommender's training examples. Each example in x has
-// width columns, and x[chosen] within it is the item that the user chose. DrawNegatives fills the
-// later columns with other items, sampled uniformly. The losses "bpr" and "sampled-softmax" rank
-// the chosen item above these negatives.
+// DrawNegatives samples negative items for a recommender's training examples (x). Each example has
+// `width` columns, and the column at index `chosen` holds the item that the user chose.
+// DrawNegatives fills the later columns with other items, sampled uniformly. The losses "bpr" and
+// "sampled-softmax" rank the chosen item above these negatives.
 //
-// items is the total number of items, and must be at least two. Call DrawNegatives before each
+// `items` is the total number of items, and must be at least two. Call DrawNegatives before each
 // epoch, from TrainConfig.Redraw.
 func DrawNegatives(x []float32, width, chosen, items int, rng *rand.Rand) {
 	nn.DrawNegatives(x, width, chosen, items, rng)

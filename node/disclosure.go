@@ -38,9 +38,9 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 	return lines
 }
 
-// explainWithheld explains to the node owner why the node sends no metrics to the coordinators. For
-// a node with protected rows, the text states what made the rows protected. The phrase "its rows
-// are protected", which the coordinators receive, could mislead the owner into thinking that all
+// explainWithheld explains to the node owner why the node sends no metrics to the coordinators. If
+// the node has protected rows, the text says why they are protected. It avoids the phrase "its rows
+// are protected", which the coordinators receive. The owner could take that phrase to mean that all
 // updates use secure aggregation or noise.
 func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	switch rules := n.trainer.Policy; {

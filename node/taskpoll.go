@@ -28,9 +28,9 @@ type pollResult struct {
 	reply *choirv1.PollReply
 }
 
-// work runs a task and reports whether the node should poll for the next task immediately. The node
-// may already have made that poll while the task was running. In that case, the second result
-// (next) holds the poll's request and reply. Otherwise next is nil.
+// work runs a task and reports whether the node should poll for the next task immediately. If the
+// node has already made that poll during the task, work also returns the poll's request and reply
+// (`next`). Otherwise `next` is nil.
 func (n *Node) work(
 	ctx context.Context, t *choirv1.Task, finished []*choirv1.RoundKey,
 ) (again bool, next *pollResult) {
@@ -79,8 +79,8 @@ func (n *Node) workWhilePolling(
 	}
 	if over {
 		if n.worker.Progress.Of(t.Key).Stage == choirv1.Stage_STAGE_UPLOADING {
-			// The round ended while the update was being uploaded, possibly because this update
-			// completed it. Wait for the receipt before stopping the task.
+			// The round ended during the upload, perhaps because this update was the last one that
+			// the round needed. Wait for the update's receipt before stopping the task.
 			_ = pause.For(working, transport.ResponseTimeout)
 		}
 		stop(worker.ErrRoundOver)
@@ -137,7 +137,8 @@ func (l *taskPoller) isOver(reply *choirv1.PollReply) bool {
 }
 
 // pollDelay returns the delay before the next poll. If the reply contains a task, the delay is a
-// full poll interval. An older coordinator would otherwise send the same task again immediately.
+// full poll interval. Without this delay, an older coordinator would immediately send the same task
+// again.
 func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 	if reply.Task != nil {
 		return l.node.cfg.Poll
@@ -149,8 +150,8 @@ func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 // Cancelling nextPollCtx interrupts the poll. The last poll may return after the current task has
 // finished.
 //
-// The left argument holds the fields that the current task adds to the poll request. The second
-// result (over) is true if the round has accepted the update or can no longer accept it.
+// Each poll asks for the results of the attempts listed in `left.Uncertain`. The second result
+// (`over`) is true if the round has accepted the update or can no longer accept it.
 func (l *taskPoller) pollForNextTask(
 	ctx, nextPollCtx, working context.Context, left *choirv1.PollRequest,
 ) (next *pollResult, over bool) {
@@ -162,8 +163,8 @@ func (l *taskPoller) pollForNextTask(
 		case p == nil:
 			// The error is ignored, because the loop ends if the context is cancelled.
 			_ = pause.For(working, transport.MinBackoff)
-		// The coordinator has sent the next task, which means that the round accepted the current
-		// update.
+		// The reply contains the next task. This implies that the round has accepted the current
+		// task's update.
 		case p.reply.TakesOnward:
 			return p, true
 		case l.isOver(p.reply):

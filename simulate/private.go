@@ -17,9 +17,9 @@ type PrivacySpent struct {
 	EpsilonPLD      float64 `json:"epsilon_pld"` // from the privacy loss distribution (PLD) accountant
 	Delta           float64 `json:"delta"`
 	NoiseMultiplier float64 `json:"noise_multiplier"`
-	// Alone is set only if the nodes share the work of adding noise, so that each adds only a part.
-	// Epsilon and EpsilonPLD then assume that the other nodes honestly add their parts. Alone is
-	// the epsilon, from the RDP accountant, that holds even if no other node does so.
+	// Alone is the epsilon that holds even if no other node adds any noise. It is computed with the
+	// RDP accountant, and is set only if each node adds just a part of the noise. In that case,
+	// Epsilon and EpsilonPLD assume that the other nodes honestly add their parts.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
@@ -28,7 +28,7 @@ type privacyMechanism interface {
 	// runStatisticsRound simulates the round before training in which nodes report statistics of
 	// their data. It is called after the examples have been partitioned.
 	runStatisticsRound() error
-	// protect configures a node's local training for the mechanism.
+	// protect applies the privacy mechanism's settings to a node's local training.
 	protect(node int, work *fedavg.Work)
 	// spent returns the privacy budget spent so far, or nil without differential privacy.
 	spent() (*PrivacySpent, error)

@@ -19,10 +19,10 @@ import (
 // Apply reads no model files, so it cannot check whether the release is compatible with the job.
 // The coordinator that proposes the command does the check and includes the result in the command.
 
-// Baseline returns the release that a recurring job's new model must outperform in order to be
-// released. This is the newest release of the job's model. The second result is false if there is
-// none or the job is not recurring. It is also false before protocol version 3, where a job is
-// compared only with its own releases.
+// Baseline returns the release that a recurring job's new model must outperform to be released.
+// This is the newest release under the job's model name. The second result is false if there is no
+// release or the job is not recurring. It is also false before protocol version 3, because older
+// versions compare a job only with its own releases.
 func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
 	if !protocol.ServedBaselines.In(s.Speaks()) || spec.GetEveryMs() == 0 {
 		return Release{}, false
@@ -41,12 +41,11 @@ func (s *State) IsPrivate(r Release) bool {
 }
 
 // AvoidsPlain reports whether a job ignores releases that were trained without differential
-// privacy. This is true for a differentially private job, unless its specification names such a
-// release as its starting model.
+// privacy. A private job ignores them, unless its specification names one as the starting model.
 //
-// The job must not start from a non-private release, because its epsilon would not cover the
-// initial weights. It need not outperform such a release either, because a private model is usually
-// less accurate.
+// A private job does not start from an ignored release, because the job's epsilon would not cover
+// the initial weights. Nor does the job have to outperform that release, because private models are
+// usually less accurate.
 func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 	if !jobspec.Declare(spec).Privacy.Protects() {
 		return false
@@ -61,13 +60,13 @@ func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 }
 
 // firstBaseline records which release a newly submitted recurring job must outperform. If the job's
-// models cannot be compared with the served release, the operator presumably intends to replace
-// that release. The job may then do so without a comparison.
+// models cannot be compared with the served release, the job may replace that release without a
+// comparison. The operator presumably submitted the job for that purpose.
 func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	switch r, ok := t.Baseline(c.Spec); {
-	// Record nothing if there is no release, or if a newer one has appeared since the command was
-	// prepared. In the second case, whySuperseded later prevents the run's model from being
-	// released.
+	// Record no baseline if the model has no release, or if a newer release has appeared since the
+	// command was prepared. In the second case, the run's model will not be released; see
+	// whySuperseded.
 	case !ok || r.Version != c.Baseline.GetVersion():
 	case c.Baseline.Comparable && !r.Deleted:
 		j.Served = r.Variants[0].Blob
@@ -104,16 +103,19 @@ func (s *State) whyHeld(
 	case !b.Comparable:
 		return holdReason(r, reasons.BaselineOtherSchema, fix), nil
 	// This job has released a model before, but it cannot start from the release that is served
-	// now. A person must have rolled back or replaced the job's model, so put the job on hold.
+	// now. That means that a person has rolled back or replaced the job's release. Put the job on
+	// hold.
 	case len(b.Start) == 0 && released && !j.mayLeaveBaseline(r):
 		return holdReason(r, reasons.BaselineOtherArchitecture, fix), nil
 	}
 	return s.whyUndecided(j, r), nil
 }
 
-// whyUndecided returns a reason to put a job on hold if the served release r awaits a person's
-// decision. That is the case if r is a canary from another job or from a rollback, or if an officer
-// has halted the job that made r. Otherwise it returns nil.
+// whyUndecided returns a reason to put job j on hold if a person still has to decide about the
+// served release r. Otherwise it returns nil. A decision is pending in two cases:
+//
+//   - r is a canary that came from another job or from a rollback.
+//   - An officer has halted the job that made r.
 func (s *State) whyUndecided(j *Job, r Release) *reasons.Reason {
 	if r.IsCanary() && (r.Job != j.Name || r.From > 0) {
 		return holdReason(r, reasons.BaselineIsCanary)
@@ -145,8 +147,8 @@ func (t *transition) startFromServed(
 			return err
 		}
 	}
-	// The served release is the job's own and needs no conversion. In this case, the retrain method
-	// has already chosen the starting model.
+	// If this job made the served release, and the release need not be converted to new settings,
+	// there is nothing to do. The `retrain` method has already chosen the starting model.
 	if r.Job == j.Name && !j.carriesOver(r, b) {
 		return nil
 	}
@@ -161,11 +163,11 @@ func (t *transition) startFromServed(
 }
 
 // continuedBaseline returns the model that a recurring job must outperform after an operator has
-// added rounds to it.
+// added rounds to the job.
 //
 // The added rounds continue from the job's own last model. If a person has released a different
-// model in the meantime, they must not overwrite it. continuedBaseline then returns the zero
-// digest, which makes whySuperseded block the release.
+// model in the meantime, the job must not replace it. continuedBaseline then returns the zero
+// digest, which prevents the job from releasing its model (see whySuperseded).
 func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	r, ok := s.Baseline(spec)
 	switch {

@@ -12,15 +12,16 @@ import (
 )
 
 // Some values that a node reports are the same in every round: statistics, counts, tree histograms
-// and parts of evaluations. If a node missed one round, the difference between two sums would
-// reveal that node's values. A masked job therefore has fixed sets of nodes, and sums such values
-// either over all members of a set or not at all.
+// and parts of evaluations. If a node missed one round, subtracting that round's sum from another
+// would reveal the node's values. A masked job therefore divides its nodes into fixed sets. A sum
+// of such values includes either all members of a set or none.
 //
-// This file handles rounds that sum only such values. In these rounds, each group is one fixed set.
-// A new group becomes a fixed set when the round is charged. See fixedsets.go for the other rounds.
+// This file handles the rounds that sum only such values. In these rounds, each secure aggregation
+// group is one fixed set. A group of new nodes is recorded as a fixed set before its sum is
+// revealed. See fixedsets.go for the other rounds.
 
-// WholeIn applies to a round that sums each fixed set either completely or not at all. For such a
-// round, it returns the job's fixed sets. For any other round, it returns nil.
+// WholeIn returns the job's fixed sets if each secure aggregation group in the given round must be
+// exactly one fixed set. Otherwise it returns nil.
 func (j *Job) WholeIn(kind choirv1.RoundKind, round uint64) [][]string {
 	if j == nil || !j.Declared().WholeGroups(kind, round) {
 		return nil
@@ -72,8 +73,8 @@ func (j *Job) Whole(nodes []string) bool {
 }
 
 // addFixedSet records the given nodes as one of the job's fixed sets, unless they already form one.
-// The before argument holds the sets that existed before the current command. The job must be a
-// copy that editJob returned.
+// `before` holds the sets that existed before the current Raft command. The method modifies j, so j
+// must be a copy that editJob returned.
 func (j *Job) addFixedSet(before setsByNode, nodes []string) {
 	if before[nodes[0]] == nil {
 		j.Fixed = append(slices.Clip(j.Fixed), nodes)
@@ -118,13 +119,14 @@ func (s *State) linkedBySuccession(nodes []string) map[string]bool {
 	return found
 }
 
-// drawWholeSets draws the cohort of a job with fixed sets. The free argument lists the available
-// nodes and must be sorted. Complete sets are invited first, in an order that the seed determines.
-// Nodes without a set are invited after them, if there are enough to form a new set.
+// drawWholeSets chooses the cohort of a job with fixed sets from the available nodes (`free`),
+// which must be sorted. It first invites the sets whose members are all available, in a random
+// order. It then invites nodes that belong to no set, if there are enough of them to form a new
+// set.
 func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) ([]string, error) {
 	isFree := func(node string) bool { _, ok := slices.BinarySearch(free, node); return ok }
-	// The fixed map marks every node that belongs to a fixed set. The whole map holds the sets
-	// whose members are all available, keyed by the name of the first member.
+	// The map `fixed` marks every node that belongs to a fixed set. The map `whole` holds the sets
+	// whose members are all available, keyed by the name of each set's first member.
 	fixed, whole := map[string]bool{}, map[string][]string{}
 	var firsts, cohort []string
 	for _, g := range j.Fixed {
@@ -137,8 +139,8 @@ func (j *Job) drawWholeSets(spec *choirv1.JobSpec, seed uint64, free []string) (
 	}
 	want := Invite(spec)
 	for len(firsts) > 0 && len(cohort) < want {
-		// Choose more sets at random to fill the cohort. To avoid choosing too many, assume that
-		// each set has the maximum size. The loop repeats if the cohort is still too small.
+		// Add randomly chosen fixed sets to the cohort. To avoid adding too many, assume that every
+		// set has the maximum size. The loop repeats if the cohort is still too small.
 		drawn := fedavg.Cohort(seed, firsts, (want-len(cohort)-1)/secagg.MaxGroup+1)
 		for _, first := range drawn {
 			if len(cohort)+len(whole[first]) <= MaxMasked {

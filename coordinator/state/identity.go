@@ -30,8 +30,8 @@ const (
 	maxRecipient = 4096
 )
 
-// CheckName returns an error if a name is not safe to use in file names and URLs. The error starts
-// with kind, such as "job".
+// CheckName returns an error if a name is not safe to use in file names and URLs. `kind` says what
+// is being named, such as "job", and is the first word of the error message.
 func CheckName(kind, name string) error {
 	if err := Fit(name); err != nil {
 		return fmt.Errorf("%s name %w", kind, err)
@@ -39,7 +39,7 @@ func CheckName(kind, name string) error {
 	return nil
 }
 
-// Fit is like [CheckName], but its error does not start with a kind.
+// Fit is like [CheckName], but its error has no prefix such as "job name".
 func Fit(name string) error { return setting.CheckName(name) }
 
 // genesis applies the first command in the log, which creates the federation. It returns an error

@@ -88,8 +88,8 @@ func latestEvaluation(rounds []*state.Round) state.Evaluation {
 	return state.Evaluation{}
 }
 
-// learningCurves returns up to two charts that show a metric by round. The first chart shows the
-// task's first metric that has any values. The second shows the task's last metric.
+// learningCurves returns up to two charts, each of which plots one metric by round. Of the metrics
+// that labelTask defines, it plots the first one that has values, and the last one.
 func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
 	all := labelTask.Figures()
 	lines := make([]plot.Line, len(all))

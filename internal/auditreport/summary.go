@@ -163,9 +163,9 @@ func (r *builder) approvals() Finding {
 			describeJobs(jobs)+" ran on terms that no officer had approved.")
 	}
 	sentences = append(sentences, describeApprovals(queries, countQueries(len(queries)))...)
-	// List the queries that nodes responded to without an officer's approval. They do not set
-	// f.Attention, because the summary's Protection line already asks for attention whenever nodes
-	// responded to a query.
+	// List the queries that nodes responded to without an officer's approval. There is no need to
+	// set f.Attention: the summary's "Protection" line is already flagged whenever nodes responded
+	// to any query.
 	names := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && j.wasAnswered() })
 	if len(names) > 0 {
 		sentences = append(sentences, fmt.Sprintf("Nodes responded to %s (%s) that no officer had "+
@@ -177,8 +177,7 @@ func (r *builder) approvals() Finding {
 }
 
 // describeApprovals returns a sentence that names the officers who approved the jobs, or nil if no
-// job was approved. The argument named all is the total as it should appear in the sentence, such
-// as "3 jobs".
+// job was approved. `all` is the formatted total number of jobs, such as "3 jobs".
 func describeApprovals(jobs []*Job, all string) []string {
 	var officers []string
 	approved := 0

@@ -35,10 +35,10 @@ func Int8(m *model.Model) (*model.Model, error) {
 	return &q, nil
 }
 
-// Prune returns an int8 model in which the given fraction of the weights, those with the smallest
-// magnitude, is zero; see model.PruneInt8. x holds the features of public rows, which are used to
-// correct the biases. If x is nil, Prune uses synthetic rows, or skips the correction if it cannot
-// generate suitable rows.
+// Prune sets the given fraction of a model's weights to zero, starting with the smallest in
+// magnitude. It returns an int8 model; see model.PruneInt8. x holds the features of public rows,
+// which are used to correct the biases. If x is nil, Prune uses synthetic rows, or skips the
+// correction if it cannot generate suitable rows.
 func Prune(m *model.Model, share float64, x []float32) (*model.Model, error) {
 	if x == nil && m.Schema != nil && correctsOnSynthetic(m) {
 		x = m.Statistics.Synthetic(min(biasCorrectionRows, 1+biasCorrectionValues/m.Network.Inputs()), 0)

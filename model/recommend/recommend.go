@@ -88,9 +88,9 @@ func Pairs(h *datasets.Histories, seed uint64) *Examples {
 	return e
 }
 
-// Ranked builds examples for ranking losses. Each holds a user, an item that the user has, and
-// sampled negatives; the first item should rank highest. items is the total number of items per
-// example. Redraw must be called before the first epoch.
+// Ranked builds examples for ranking losses. Each example holds a user, one item from that user's
+// history, and sampled negative items. The item from the history should rank highest. `items` is
+// the total number of items per example. Call Redraw on the result before the first epoch.
 func Ranked(h *datasets.Histories, items int, seed uint64) *Examples {
 	e := userQueries(h, &Scorer{items: h.MaxItem + 1})
 	width := 1 + items

@@ -5,10 +5,10 @@ import (
 	"choir.example/model"
 )
 
-// Under secure aggregation, the length and bit width of an evaluation must not depend on a node's
-// rows. Each task therefore has a Bounds method. Given the number of model outputs and the maximum
-// number of examples, it returns the number of bins per histogram and the layout and range of
-// Evaluation.Sums.
+// Under secure aggregation, the length and bit width of an encoded evaluation must not depend on a
+// node's rows. Each prediction task therefore has a Bounds method, which takes only the number of
+// model outputs and the maximum number of examples. Bounds returns the number of histogram bins,
+// and the layout and value ranges of Evaluation.Sums.
 
 // maxSumPerExample is the largest amount that one example can add to an element of Evaluation.Sums.
 const maxSumPerExample = 1 << 26

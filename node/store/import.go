@@ -13,12 +13,12 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// SetSchema sets the schema of the store's rows. If the store has rows, the schema must equal the
-// current schema or be a compatible extension of it; existing categories keep their numbers.
+// SetSchema sets the table's schema. If the table has rows, the new schema must equal the current
+// one or be a compatible extension of it. Existing categories keep their numbers.
 //
-// If the current schema has Grow set, the new schema may also omit parts of it. The table keeps
-// those parts; see schemas.Schema.Join. A schema without a time zone inherits the zone of the
-// table, or of a release that the node serves.
+// If the current schema has Grow set, the new schema may also omit parts of the current one. The
+// table keeps the omitted parts; see schemas.Schema.Join. If the new schema has no time zone, it
+// inherits the zone of the table or of a release that the node serves.
 func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetSchema(schema) }
 
 // Import adds the rows of a file in the format that src specifies, and returns a summary. It is
@@ -44,22 +44,24 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 	return s.importer.Import(ctx, r, src)
 }
 
-// ImportIDX adds images and labels in the IDX format used by MNIST. Pixel k is stored in the
-// numeric column "pk", and the label in the schema's label column.
+// ImportIDX adds images and labels in the IDX format used by MNIST. The pixels are stored in
+// numbered numeric columns, such as p1 and p2. The label is stored in the schema's label column.
 func (s *Store) ImportIDX(
 	ctx context.Context, images, labels io.Reader, src Source,
 ) (done Imported, err error) {
 	return s.importer.ImportIDX(ctx, images, labels, src)
 }
 
-// Append atomically adds a batch of streamed rows, which are durable when it returns. All batches
-// with the same Source.Name and split percentages belong to one import. The batch is held in
-// memory, so it is limited to 10,000 rows and 2^20 values.
+// Append atomically adds a batch of streamed rows. The rows are durable when it returns. All
+// batches with the same Source.Name and split percentages belong to one import. The batch is held
+// in memory, so it is limited to 10,000 rows and 2^20 values.
 //
-// Append is safe to retry. Row keys work as in Import, except that rows stored before the table had
-// a key are not matched. token is an idempotency token: if it was used in the last seven days, the
-// batch is skipped, except for rows that Repair has dropped. If token is empty and the table has no
-// key, the digest of the batch is used as the token.
+// If the table has a key column, Append upserts as Import does. However, it never matches rows that
+// were stored before the table had a key.
+//
+// `token` is an idempotency token, which makes Append safe to retry. If the token was used in the
+// last seven days, Append only restores the batch's rows that Repair has dropped. If the token is
+// empty and the table has no key, the batch's digest is used as the token.
 func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
@@ -74,23 +76,28 @@ func (s *Store) AddExample(id string, row schemas.Row, at time.Time) error {
 	return err
 }
 
-// AddOutcomes atomically stores outcomes as rows of the feedback import (FeedbackID). The rows are
-// assigned to splits with the percentages that most imports use. Outcomes that are already stored
-// are skipped, so the call is safe to retry. A basket is an outcome that consists of several items.
-// Its additional items get the inputs and the arrival time of its first item.
+// AddOutcomes atomically stores the true outcomes of predictions, as rows of the feedback import
+// (FeedbackID). The rows are assigned to splits with the percentages that most imports use.
+// Outcomes that are already stored are skipped, so the call is safe to retry.
 //
-// If the replace argument is true, each outcome replaces the earlier one. Otherwise AddOutcomes
-// returns ErrAnswered if no outcome is new, or if an outcome other than a basket contradicts an
-// earlier outcome. If another row of the table has the same key as an outcome, that row's label is
-// treated as the earlier outcome.
+// A basket is an outcome that consists of several items. Its later items get the same inputs and
+// arrival time as its first item.
+//
+// If `replace` is true, each outcome replaces the earlier outcome of its prediction. Otherwise
+// AddOutcomes returns ErrAnswered in two cases:
+//
+//   - None of the outcomes is new.
+//   - An outcome that is not a basket contradicts an earlier outcome.
+//
+// If a stored row has the same row key as an outcome, that row's label counts as the earlier
+// outcome.
 func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Taken, error) {
 	return s.GrowByOutcomes(nil, outcomes, replace, at)
 }
 
-// GrowByOutcomes is like AddOutcomes, but also extends the table's schema with the new categories
-// and ranges that the outcomes need. The argument g holds these extensions, and may be nil. The
-// schema is extended only if rows are stored, and never for rows that have expired or are blocked
-// by a tombstone.
+// GrowByOutcomes is like AddOutcomes, but also extends the table's schema. g holds the new
+// categories and ranges that the outcomes need, and may be nil. Only rows that are actually stored
+// extend the schema; expired rows and rows that a tombstone blocks do not.
 func (s *Store) GrowByOutcomes(
 	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
@@ -102,8 +109,9 @@ func (s *Store) GrowByOutcomes(
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
 // SetDialect stores the format options (CSV dialect, number format and date format) of the table's
-// files. Use it to record the options of a file that was converted before it was imported. Such an
-// import sets Source.Unrelated, and so does not record any options itself.
+// files. Imports normally store these options themselves, unless Source.Unrelated is set. Use
+// SetDialect after importing a converted file in that way, to store the options of the original
+// file.
 func (s *Store) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	return s.importer.SetDialect(ctx, to)
 }
@@ -118,9 +126,9 @@ func (s *Store) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	return s.table.NoteRefusal(ctx, kind)
 }
 
-// DryRun returns the result or error that SetSchema followed by an import would produce, without
-// changing anything. If schema is nil, the table's current schema is used. If labels is not nil,
-// file and labels are read as in ImportIDX.
+// DryRun simulates SetSchema followed by an import, and returns the result without changing
+// anything. If `schema` is nil, the table's current schema is used. If `labels` is not nil, `file`
+// and `labels` are read as IDX files; see ImportIDX.
 func (t *Tables) DryRun(
 	ctx context.Context, name string, schema *schemas.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {
@@ -141,9 +149,10 @@ func (t *Tables) DryRun(
 }
 
 // wouldSet prepares a dry run. It returns the table that SetSchema would update, and the schema
-// that SetSchema would set. If that table does not exist yet, wouldSet performs the dry run itself:
-// it creates a temporary table, passes it to the load callback and removes it again. It then
-// returns a nil table and a nil schema.
+// that SetSchema would set.
+//
+// If the table does not exist yet, wouldSet calls the `load` callback on a temporary table instead.
+// The dry run is then complete, so the returned table and schema are nil.
 func (t *Tables) wouldSet(
 	name string, schema *schemas.Schema, load func(*Store, *schemas.Schema) error,
 ) (_ *Store, _ *schemas.Schema, err error) {
@@ -163,8 +172,8 @@ func (t *Tables) wouldSet(
 	}
 	table, err := fresh.add(schema.Name)
 	if err == nil {
-		// Release the lock while load reads the input, which may be slow. This is safe because a
-		// dry run commits nothing.
+		// Release the lock during the `load` callback, because reading the input may be slow. This
+		// is safe because a dry run commits nothing.
 		t.mu.Unlock()
 		err = load(table, schema)
 		t.mu.Lock()
@@ -173,8 +182,8 @@ func (t *Tables) wouldSet(
 }
 
 // SetServed sets a callback that returns the schemas of the releases that the node serves. A table
-// can inherit its time zone from these schemas, but only until its first file is imported. Call
-// SetServed before using the tables.
+// that has not imported a file yet can inherit its time zone from these schemas. Call SetServed
+// before using the tables.
 func (t *Tables) SetServed(schemas func() []*schemas.Schema) { t.served = schemas }
 
 // servedSchemas returns the schemas of the releases that the node serves. t may be nil.

@@ -136,8 +136,9 @@ func (r Roster) checkSigner(
 	return nil
 }
 
-// SignedByMajorityOf reports whether the signers of r include a majority of the coordinators in the
-// given roster, with the same keys in both rosters. It does not verify the signatures; Verify does.
+// SignedByMajorityOf reports whether r was signed by a majority of the coordinators in another
+// roster (`held`). A signer counts only if it has the same public key in both rosters. The
+// signatures themselves are not verified; use Verify for that.
 func (r Roster) SignedByMajorityOf(held Roster) bool {
 	n := 0
 	for _, sig := range r.Signatures {

@@ -102,7 +102,8 @@ func identityURI(cluster string, role Role, name string) *url.URL {
 // CheckName returns an error if name is not valid in a certificate with the given role.
 func CheckName(role Role, name string) error { return checkNames("any", role, name) }
 
-// checkNames returns an error for names that certificates cannot contain, and for RoleNone.
+// checkNames returns an error if a certificate cannot contain the given federation name, role or
+// holder name. RoleNone is not a valid role.
 func checkNames(cluster string, role Role, name string) error {
 	switch {
 	case len(cluster) > maxName || !clusterPattern.MatchString(cluster):

@@ -13,11 +13,11 @@ import (
 // secret shares, and sends them to the other members of its group. During unmasking, a member
 // reveals its share of only one of the node's two seeds, never both.
 const (
-	// ownSeed generates the mask that only this node adds. It is revealed if the node's input is in
-	// the sum.
+	// ownSeed identifies the seed of the mask that only this node adds. This seed is revealed if
+	// the node's input is included in the sum.
 	ownSeed = 0
-	// pairSeed generates the key for the node's pairwise masks. It is revealed if the node dropped
-	// out.
+	// pairSeed identifies the seed from which the key for the node's pairwise masks is derived.
+	// This seed is revealed if the node drops out.
 	pairSeed = 1
 )
 
@@ -52,9 +52,9 @@ func (g *Group) shareHash(dealer, holder, seed int, share []byte) [32]byte {
 	return digest("share", g.setup[:], []byte{byte(dealer), byte(holder), byte(seed)}, share)
 }
 
-// matchesHash reports whether a secret share matches the hash that its sender (dealer) published
-// for it. The entry argument is the part of the sender's message that was addressed to the share's
-// recipient (holder).
+// matchesHash reports whether a secret share matches the hash that the sender published for it.
+// `dealer` is the sender and `holder` is the recipient. `entry` is the part of the sender's message
+// that is addressed to the recipient.
 func (g *Group) matchesHash(entry []byte, dealer, holder, seed int, share []byte) bool {
 	h := g.shareHash(dealer, holder, seed, share)
 	return bytes.Equal(h[:], entry[32*seed:][:32])
@@ -108,9 +108,9 @@ func (g *Group) sharers(shares Messages) (Set, error) {
 	return sharers, g.checkQuorum("sharers", sharers, g.all())
 }
 
-// Boxes returns the message that the coordinator forwards to a member, which passes it to
-// Node.Open. The message contains the encrypted secret shares that the other members addressed to
-// that member, and their hashes.
+// Boxes returns the message that the coordinator forwards to one group member. The message contains
+// the encrypted secret shares that the other members sent to that member, and the hashes of those
+// shares. The member passes the message to Node.Open.
 func (g *Group) Boxes(member int, shares Messages) ([]byte, error) {
 	sharers, err := g.sharers(shares)
 	if err != nil {

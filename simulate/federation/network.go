@@ -158,7 +158,8 @@ func (n *Network) Heal(from string, to ...string) {
 	}
 }
 
-// linkConn is a connection that the network can cut and capture.
+// linkConn is a connection in a Network. The Network can close it to simulate a failure, and can
+// record its traffic.
 type linkConn struct {
 	net.Conn
 	network *Network
@@ -187,8 +188,8 @@ func (c *linkConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// recordTraffic copies b to the capture writer and adds its size to the sender's total. For
-// received bytes, the sender argument is empty.
+// recordTraffic copies b to the writer that was set with Capture, if any. It also adds the size of
+// b to the bytes that `sender` has sent. Pass an empty `sender` for bytes that were received.
 func (n *Network) recordTraffic(b []byte, sender string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -54,8 +54,7 @@ func (m *Meter) Of(job string) *Counter {
 	return m.byJob[job]
 }
 
-// Add records traffic. The up argument is the number of bytes received from a node, and down is the
-// number of bytes sent to a node.
+// Add records traffic: `up` bytes received from a node, and `down` bytes sent to a node.
 func (c *Counter) Add(up, down int) {
 	if c != nil {
 		c.up.Add(uint64(up))

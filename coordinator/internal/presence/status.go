@@ -33,13 +33,13 @@ type Status struct {
 	// fetching the job's text encoder or encoding its texts.
 	Preparing bool
 
-	// unfitTerms is the digest of the job terms that were in force when the node reported Unfit. It
-	// is empty if unknown.
+	// unfitTerms is the digest of the job terms at the time when the node reported that it cannot
+	// participate (see Unfit). It is empty if unknown.
 	unfitTerms string
 
 	Report    *choirv1.NodeReport // the node's latest report; nil before protocol version 3
 	Expires   int64               // certificate expiry in Unix milliseconds; 0 if unknown
-	reportAgo time.Duration       // time since the poll that provided Report and Expires
+	reportAgo time.Duration       // age of the Report and Expires fields
 	condition conditionRef
 
 	Progress *choirv1.Progress // progress on the node's latest task; nil if unknown

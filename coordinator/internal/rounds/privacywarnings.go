@@ -74,8 +74,9 @@ const FixForNoSet = "add nodes, or first let the new nodes participate in one un
 // whyNoSet explains why the enrolled nodes could not form a fixed set if job j used the masked
 // specification spec. It returns "" if they could.
 //
-// Earlier unmasked reports could be subtracted from a set's sum. A set therefore needs enough nodes
-// that have all sent such reports, or enough nodes that never have.
+// Coordinators could subtract a node's earlier unmasked reports from the sum of its set. A set
+// therefore needs enough nodes of one kind: nodes that have sent unmasked reports, or nodes that
+// never have.
 func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	plain := s.PlainReporters(j)
 	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())

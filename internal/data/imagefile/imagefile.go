@@ -131,15 +131,15 @@ func (f *File) damaged(err error) error {
 
 // Memory returns an upper bound on the bytes that Decode allocates.
 func (f *File) Memory(to Size) int64 {
-	// JPEG rounds the width and height up to whole blocks, so add one block to each. The tables
-	// constant is a fixed allowance in bytes.
+	// JPEG rounds the width and height up to whole blocks, so add one block to each. Also add a
+	// fixed number of bytes (`tables`) to the estimate.
 	const block, tables = 32, 1 << 20
 	w, h := int64(f.config.Width+block), int64(f.config.Height+block)
 	narrowed := h * int64(max(to.Width, to.Height)*to.Channels)
 	return w*h*f.pixelBytes() + narrowed + 2*int64(to.Values()) + 64*(w+h) + tables
 }
 
-// Fits returns an error if Decode may need more memory than the room argument, in bytes.
+// Fits returns an error if Decode may need more than `room` bytes of memory.
 func (f *File) Fits(to Size, room int64) error {
 	if need := f.Memory(to); need > room {
 		return fmt.Errorf("an image of %d × %d pixels needs %d MiB to decode, but only %d MiB is "+

@@ -27,8 +27,8 @@ const (
 // bytes can require a pass over all pixels. Typical encoders write about ten scans.
 const maxScans = 64
 
-// eachSegment calls see with the marker and content of each JPEG segment. Like the decoder, it
-// skips bytes that are not markers.
+// eachSegment passes the marker and content of each JPEG segment to the callback. Like the
+// image/jpeg decoder, it skips stray bytes between segments.
 func eachSegment(file []byte, see func(mark byte, content []byte)) {
 	for b := file[2:]; ; {
 		at := bytes.IndexByte(b, 0xff)

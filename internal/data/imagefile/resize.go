@@ -59,8 +59,8 @@ func filters(size, n int) []filter {
 	return all
 }
 
-// apply computes the weighted mean of the input elements that the filter covers, and appends it to
-// out. An element is a pixel or a line, and the size argument is its length in bytes.
+// apply computes the weighted mean of the input elements that the filter covers, and appends the
+// mean to `out`. An element is a pixel or a line of pixels, and is `size` bytes long.
 func (f filter) apply(out, in []byte, size int) []byte {
 	for k := range size {
 		sum, at := int32(1<<(weightBits-1)), f.first*size+k

@@ -17,14 +17,14 @@ import (
 )
 
 // A single invalid cell such as "tbd" should not make a price column unusable, and a typo such as
-// "yse" should not add a third class to the label. A joint draft calls such cells outliers and
-// skips them when profiling. Their values become missing-value markers, which the table stores for
-// later imports. If a marker would also affect valid cells, the rows with outliers are skipped
-// instead.
+// "yse" should not add a third class to the label. Such cells are called outliers, and are ignored
+// when a schema is inferred from several files. The table then treats their values as missing-value
+// markers, also in later imports. If the same value is valid elsewhere in the file, the rows with
+// the outlier are skipped instead.
 
 const (
-	// One invalid cell (outlier) is tolerated for this many values in a column. A shorter column
-	// may still have one.
+	// A column may have one invalid cell (outlier) per valuesPerOutlier values. One outlier is
+	// always tolerated, even in a shorter column.
 	valuesPerOutlier    = 100
 	minValues           = 10 // minimum number of values needed to determine a column's kind
 	maxMissingWordBytes = 30 // maximum length of a missing-value marker
@@ -128,9 +128,9 @@ func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outli
 	return found
 }
 
-// misfits returns the cells of a column that the callback rejects. It returns nil if there are
-// none, or so many that they cannot be isolated mistakes. In a column with many distinct values,
-// the limit is higher for words without digits, such as "tbd".
+// misfits returns the cells of a column for which the `fits` callback returns false. It returns nil
+// if there are none, or too many to be isolated mistakes. If the column has many distinct values,
+// misfits tolerates more cells that hold a word such as "tbd".
 func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *outliers {
 	s := &outliers{column: p.name, want: want, rows: map[string][]int{}}
 	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)
@@ -237,8 +237,8 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 	return warnings
 }
 
-// matters reports whether an import with the given schema would reject these cells. For example,
-// "tbd" is invalid in a numeric column but valid in a text column.
+// matters reports whether an import with the given schema would reject the outlier cells in s. For
+// example, "tbd" is invalid in a numeric column but valid in a text column.
 func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
 		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
@@ -256,8 +256,8 @@ func (e *nodeFile) addMissing(words []string) {
 	}
 }
 
-// describe returns a message about the invalid cells that hold one of the given values. The message
-// gives the file and line of the first such cell, and the number of further cells.
+// describe returns a message about the invalid cells whose value is in `words`. The message gives
+// the file and line of the first such cell, and says how many more there are.
 func (e *nodeFile) describe(s *outliers, words []string) string {
 	more, first := -1, math.MaxInt
 	for _, word := range words {

@@ -98,13 +98,12 @@ func (h *Holdings) Before(rows []Row) (items [][]int32) {
 	return items
 }
 
-// Complete prepares a row for prediction. If the row's history column is empty, it is filled with
-// the customer's newest items. If the row's time is missing, it is set from now, the current time
-// in Unix seconds.
+// Complete prepares a row for prediction. It fills an empty history column with the customer's
+// newest items. It fills a missing time with the current time (`now`, in Unix seconds).
 //
 // The first result lists all of the customer's items, and the caller must not modify it. The second
-// result is true for an unknown customer: the row names a customer but has no history, and no items
-// are recorded for that customer.
+// result is true if the row names an unknown customer, for whom neither the row nor h has any
+// items.
 func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool) {
 	if row[h.time] != row[h.time] {
 		row[h.time] = h.present(row[h.owner], now)
@@ -119,9 +118,9 @@ func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool)
 	return items, len(items) == 0 && row[h.owner] == row[h.owner]
 }
 
-// present converts the current time (now, in Unix seconds) to the time unit of the rows. The result
-// is always later than the owner's last row, even if an imported file had times in the future. This
-// ensures that a row added as feedback becomes the owner's newest item.
+// present converts the current time (`now`, in Unix seconds) to the time unit of the rows. The
+// result is always later than the time of the owner's last row, even if that time is in the future.
+// A row that is added as feedback therefore becomes the owner's newest item.
 func (h *Holdings) present(owner, now float64) float64 {
 	_, unit := TimeOf(h.latest)
 	now = unit.number(now)

@@ -12,16 +12,18 @@ import (
 // were computed.
 type Pieces struct {
 	Origin float64 // subtracted from a value before it is compared with Edges
-	// Edges holds the boundaries of the bins or ramps, in increasing order. Bin k+1 starts at
-	// Edges[k], and bin 1 also holds the values below the first edge. Ramp k is a model input that
-	// rises linearly from Edges[k] to Edges[k+1].
+	// Edges holds the boundaries of the bins or linear segments (ramps), in increasing order. Bins
+	// are numbered from 1, so bin k+1 starts at Edges[k]. Values below Edges[0] also go into bin 1.
+	// Ramp k is a model input that rises linearly between Edges[k] and Edges[k+1].
 	Edges []float32
 	// Centres and Slopes define the ramps. The model input for a ramp is (x − centre)·slope, where
 	// x is clamped to the ramp's edges.
 	Centres, Slopes []float32
-	// Missing is the value of an extra model input that indicates a missing value in the piecewise
-	// linear encoding. It is 0 if the column had no missing values, because the weights of that
-	// input would be untrained. A missing value is then treated as an average value.
+	// Missing applies to the piecewise linear encoding, which has an extra model input to flag
+	// missing values. That input is set to Missing when the column's value is missing.
+	//
+	// If the column had no missing values in training, the input's weights are untrained. Missing
+	// is then 0, so a missing value is treated as an average value.
 	Missing float32
 
 	// shares holds two numbers per edge: the fraction of values that equal the edge, and the
@@ -43,13 +45,13 @@ func binsOf(atoms []atom, n int) *Pieces {
 }
 
 const (
-	// outerShare is the fraction of values that are ignored as outliers in the first and last
-	// segment of a piecewise linear encoding. They are ignored when the segment's slope is chosen,
-	// because a single outlier could otherwise make the segment almost flat.
+	// outerShare is the fraction of extreme values to ignore when choosing the slope of the first
+	// or last segment of a piecewise linear encoding. A single outlier could otherwise make the
+	// segment almost flat.
 	outerShare = 1.0 / 16
-	// outerHeight limits how far the first and last segment of a piecewise linear encoding are
-	// extended, as a multiple of a segment's normal height. These segments are extended to cover
-	// extreme values, because the label may keep growing along a column's long tail.
+	// outerHeight limits the height of the first and last segments of a piecewise linear encoding,
+	// as a multiple of the normal height. These segments are extended to cover extreme values,
+	// because such values may still affect the label.
 	outerHeight = 4
 	// maxSlope keeps the slope finite when two edges are extremely close.
 	maxSlope = 0x1p100
@@ -60,7 +62,8 @@ const (
 // is how much a ramp rises from one quantile to the next.
 func rampsOf(atoms []atom, n int, height float64) *Pieces {
 	groups := divide(atoms, n)
-	// n segments have n+1 boundaries, so each of the n+1 distinct values can be a boundary.
+	// If the column has exactly n+1 distinct values, use each of them as an edge. That gives n
+	// segments.
 	if len(atoms) == n+1 {
 		groups = divide(atoms, n+1)
 	}
@@ -105,20 +108,22 @@ func (p *Pieces) ramp(k int, at float32) float32 {
 	return (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * p.Slopes[k]
 }
 
-// stretched extends the first or last segment of a piecewise linear encoding outwards, to
-// outerHeight times its width. It takes the segment's two edges and returns the new outer edge.
+// stretched takes the two edges of the first or last segment of a piecewise linear encoding. It
+// returns a new outer edge that makes the segment outerHeight times as wide.
 func stretched(inner, outer float32) float32 {
 	return position(float64(inner)+float64(outerHeight*(float64(outer)-float64(inner))), 0)
 }
 
-// rampHeight returns how much each segment (ramp) of the piecewise linear encoding rises. The
-// height is chosen to bound the total variance of all ramps, so that one learning rate suits tables
-// with few and with many columns. A column with 16 ramps of height 1 has a variance of about 3.
+// rampHeight returns how much each segment (ramp) of the piecewise linear encoding rises. Tables
+// with many numeric columns get lower ramps. This limits the total variance of the model's inputs,
+// so that the same learning rate suits all tables. For reference, a column with 16 ramps of height
+// 1 has a variance of about 3.
 func rampHeight(numbers, ramps int) float64 {
 	return min(1, math.Sqrt(16*maxRamps/float64(numbers*ramps)))
 }
 
-// share fills p.shares with the fractions of values at and between the edges.
+// share computes p.shares: the fraction of the column's values that equal each edge, and the
+// fraction that lie between each edge and the next.
 func (p *Pieces) share(atoms []atom) {
 	counts := make([]float64, 2*len(p.Edges))
 	for _, a := range atoms {
@@ -195,9 +200,9 @@ func (p *Pieces) write(v view, at float32, x []float32) {
 	}
 }
 
-// draw samples a random value, relative to p.Origin, from the column's distribution. It picks an
-// edge or an interval between two edges with the probabilities in p.shares. Within an interval, the
-// value is uniformly distributed.
+// draw samples a random value from the column's distribution. The value is relative to p.Origin. It
+// is either one of p.Edges, or is drawn uniformly from the interval between two adjacent edges.
+// p.shares gives the probability of each edge and each interval.
 func (p *Pieces) draw(rng *rand.Rand) float32 {
 	u := rng.Float32()
 	for i, share := range p.shares[:len(p.shares)-2] {

@@ -15,18 +15,19 @@ type Zones struct {
 	// Hours is the zone in which the hour, weekday and month are derived. If it is empty, they are
 	// taken from the time as written in the file.
 	Hours string
-	// Written is the zone that is assumed for times written without a zone. If it is empty, the
-	// zone in Hours is assumed.
+	// Written is the time zone that is assumed for times that do not state their zone. If it is
+	// empty, it defaults to the Hours field.
 	Written string
 }
 
-// wallTime returns the wall-clock time from which the hour, weekday and month are derived. It
-// returns the zero time for invalid text, which is reported when the time column itself is parsed.
-// Numbers are interpreted by TimeOf.
+// wallTime parses text into the wall-clock time from which the hour, weekday and month are derived.
+// If the text is a number, TimeOf converts it to a time. Invalid text gives the zero time; the
+// error is reported elsewhere, when the time column is parsed.
 func (z Zones) wallTime(text string) time.Time {
 	var x float64
 	var t time.Time
-	// local is true if the text has no time zone, and day is true if it has no time of day.
+	// The flag `local` means that the text has no time zone. The flag `day` means that it is a date
+	// without a time of day.
 	var local, day bool
 	if isNumber(text, &x) {
 		var unit TimeUnit

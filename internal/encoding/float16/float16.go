@@ -24,7 +24,7 @@ func Decode(bits uint16) float64 {
 func Encode(v float32) uint16 {
 	size := min(math.Abs(float64(v)), 65504)
 	_, exponent := math.Frexp(max(size, 0x1p-14))
-	// steps is the significand, including the implicit leading 1 of a normal number.
+	// Compute the significand (`steps`), including the implicit leading 1 of a normal number.
 	steps := uint16(math.RoundToEven(math.Ldexp(size, 11-exponent)))
 	return uint16(math.Float32bits(v)>>31)<<15 | (uint16(exponent+13)<<10 + steps)
 }

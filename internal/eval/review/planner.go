@@ -2,19 +2,19 @@ package review
 
 import "fmt"
 
-// A scheduled run of a recurring job trains on the rows that the served model was trained on, plus
-// all rows that arrived since. The run's evaluation may reveal a problem, such as concept drift or
-// outdated column statistics. An extra run, called a trial, then follows immediately. The trial
-// trains from scratch, on a different range of rows or with new statistics. Its model replaces the
-// served one only if their losses differ as Plan.Margin requires.
+// A scheduled run of a recurring job trains on the served model's training rows, plus all rows that
+// arrived since. The run's evaluation may reveal a problem, such as concept drift or outdated
+// column statistics. An extra run, called a trial, then follows immediately. The trial trains from
+// scratch, on a different range of rows or with new statistics. The trial's model is released only
+// if its loss is low enough compared with the served model's loss; see Plan.Margin.
 
 // Past is the history of a job that Next uses to plan the next run.
 type Past struct {
 	Memory
 	Plan  Plan   // plan of the last run
 	Train Window // range of rows that the served release was trained on
-	// Restarts is true if the job can fully retrain a model. This means that a run from scratch
-	// starts with an untrained model and continues until the model stops improving.
+	// Restarts is true if the job can fully retrain a model: it can start from an untrained model,
+	// and train until the model stops improving.
 	Restarts bool
 	// Grows is true if further training can only add to the model and never changes its existing
 	// parts, as with tree ensembles.
@@ -22,18 +22,19 @@ type Past struct {
 }
 
 const (
-	// A run is normally evaluated on the newest eighth of its rows. minEvaluationRows is a lower
-	// limit on the size of that range. Only about a fifth of the rows in the range are validation
-	// rows. With too few validation rows, noise in the metrics would trigger early stopping.
+	// minEvaluationRows is the minimum size of the range of rows on which a run is evaluated. The
+	// range is normally the newest eighth of the run's rows, and only about a fifth of it is
+	// validation rows. With too few validation rows, noise in the metrics would trigger early
+	// stopping.
 	minEvaluationRows = 4000
-	// These constants set how much better than the served model a trial's model must be in order to
-	// be released, in tenths of a standard error (see Plan.Margin).
+	// A trial's model is released only if it beats the served model by a margin (see Plan.Margin).
+	// These constants are the margins, in tenths of a standard error. A margin may be negative.
 	//
-	//   - shrinkMargin is for a trial that drops old rows. It must be clearly better, because it
-	//     has the advantage of being evaluated on the rows that it used for early stopping.
-	//   - widenMargin is for a trial that adds older rows. It may be slightly worse.
-	//   - renewMargin is for a trial with new column statistics. It is the most lenient, because
-	//     the new statistics will also fit future rows better.
+	//   - shrinkMargin is for a trial that drops old rows. Its model must be clearly better,
+	//     because the comparison favours it: the same rows were used for its early stopping.
+	//   - widenMargin is for a trial that adds older rows. Its model may be slightly worse.
+	//   - renewMargin is for a trial with new column statistics. This margin is the most lenient,
+	//     because the new statistics will also fit future rows better.
 	shrinkMargin, widenMargin, renewMargin = 15, -5, -10
 	// A trial is normally repeated only after many new rows have arrived. maxRunsBetweenTrials is
 	// the number of scheduled runs after which it may be repeated regardless.
@@ -90,10 +91,11 @@ func (p Past) needsRetraining() bool {
 	return p.Restarts && (p.Grows || p.SinceAnew >= maxWarmStarts || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
-// validationWindow returns the range of newest rows on which a run is evaluated. It assumes that
-// the run trains on the same range of rows as the served release. If that training range was
-// narrowed because of concept drift, its oldest rows may still predate the drift. The result then
-// covers at most the newer half of the range.
+// validationWindow returns the range of recent rows on which a run is evaluated. It assumes that
+// the run has the same training range as the served release.
+//
+// If concept drift has shortened the training range, the result covers at most the newer half of
+// that range. The older half may still include rows from before the drift.
 func (p Past) validationWindow(at int64) Window {
 	rows := min(max(minEvaluationRows, p.ServedRows/8), p.ServedRows)
 	if p.Train != (Window{}) {
@@ -119,9 +121,8 @@ func (p Past) statisticsTrial(now int64) (Plan, bool) {
 		Why: "the statistics no longer fit " + what}, true
 }
 
-// windowTrial plans a trial that trains on the rows that arrived after the last sudden change in
-// the loss. It does so only if there are far fewer or far more of these rows than the served
-// release was trained on.
+// windowTrial plans a trial that trains only on the rows that arrived after the last sudden change
+// in the loss. It plans no trial if the served release was trained on a similar number of rows.
 func (p Past) windowTrial(now int64) (Plan, bool) {
 	band, used := p.lastChangePoint(), p.ServedRows
 	rows, w := p.Review.rowsUpTo(band), Window{now, BandEnd(band)}
@@ -140,14 +141,15 @@ func (p Past) windowTrial(now int64) (Plan, bool) {
 	return Plan{}, false
 }
 
-// shrinksWindow reports whether training only on the given age band and newer ones would use far
-// fewer rows than the served release was trained on. The limit is three quarters.
+// shrinksWindow reports whether dropping the rows that are older than the given age band would
+// leave far fewer training rows. That means at most 75% as many as the served release was trained
+// on.
 func (p Past) shrinksWindow(band int) bool { return 4*p.Review.rowsUpTo(band) <= 3*p.ServedRows }
 
-// bandAfterChange returns the oldest age band on which to evaluate a trial that drops old rows. The
-// argument is the oldest band that the trial trains on. That band may include rows from before the
-// data changed, so the result is normally the next newer band. If that would leave too few
-// validation rows, the argument is returned unchanged.
+// bandAfterChange returns the oldest age band on which to evaluate a trial that drops old rows.
+// `band` is the oldest band that the trial trains on, and may include rows from before the data
+// changed. The result is therefore the next newer band, unless that would leave too few validation
+// rows. In that case, the result is `band` itself.
 func (p Past) bandAfterChange(band int) int {
 	var rows int64
 	for _, model := range p.Review.Models[:min(len(p.Review.Models), 1)] {
@@ -162,8 +164,8 @@ func (p Past) bandAfterChange(band int) int {
 }
 
 // lastChangePoint finds the most recent sudden change in the loss, and returns the oldest age band
-// whose rows arrived after it. It first examines the losses of the model that was served before the
-// last run. That model was trained on the fewest new rows, so its loss shows a change most clearly.
+// whose rows arrived after the change. It first examines the model that was served before the last
+// run. That model has seen the fewest recent rows, so its loss shows a change most clearly.
 func (p Past) lastChangePoint() int {
 	models, band := p.Review.Models, Bands-1
 	if p.Served && (!p.Plan.Trial || !p.Released) {
@@ -185,14 +187,14 @@ func (p Past) lastChangePoint() int {
 	return band
 }
 
-// mayRetry reports whether the trial t is worth repeating, because enough new rows have arrived to
-// change its outcome. The number of new rows must be at least two fifths of the rows argument.
-// After maxRunsBetweenTrials runs, the result is true regardless. Trials for a persistent problem
-// thus become less and less frequent, while a new problem triggers a trial immediately.
+// mayRetry reports whether the trial t is worth repeating. It is if the number of new rows since
+// the trial is at least 40% of `rows`, or if maxRunsBetweenTrials runs have passed. As the data
+// grows, trials for a persistent problem therefore become less frequent.
 //
-// New rows are counted as the growth in the total number of rows. That total does not grow if old
-// rows expire, so a second estimate is also used: the last run's new rows times the number of runs
-// since the trial.
+// The number of new rows is estimated in two ways, and the larger estimate is used:
+//
+//   - The increase in the total number of rows. This is too low if old rows expire.
+//   - The number of new rows in the last run, multiplied by the number of runs since the trial.
 func (p Past) mayRetry(t Tried, rows int64) bool {
 	came := p.Review.rowsUpTo(Bands-1) - t.Rows
 	if p.Plan.Judge != (Window{}) {

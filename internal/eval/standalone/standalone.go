@@ -23,9 +23,9 @@ import (
 	"choir.example/model/task"
 )
 
-// These are the early stopping defaults for a job that has a fixed number of rounds. The job's
-// number of rounds is not used as the number of passes over the data, because training without
-// federation may need a very different number.
+// These early stopping defaults apply if the job has a fixed number of rounds. The job's number of
+// rounds is ignored, because training without federation may need many more or many fewer passes
+// over the data.
 const (
 	defaultPasses   = 200
 	defaultPatience = 10

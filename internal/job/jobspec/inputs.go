@@ -103,8 +103,9 @@ func UnusedColumnsNote(view *schemas.Schema) string {
 func viewOf(
 	spec *choirv1.JobSpec, s fedavg.Settings, schema *schemas.Schema,
 ) (*schemas.Schema, error) {
-	// A job that starts from a release reuses that release's column statistics, so nodes send no
-	// histograms. Clear the privacy settings, or View would reject encodings that need histograms.
+	// View rejects input encodings that need histograms if the privacy settings forbid histograms.
+	// A job that starts from a release needs none, because it reuses the release's column
+	// statistics. Clear the privacy settings to skip that check.
 	if spec.Start != nil {
 		s.Privacy = fedavg.Privacy{}
 	}

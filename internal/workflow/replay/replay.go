@@ -27,7 +27,7 @@ const Day = 24 * time.Hour
 
 // Config configures a replay.
 type Config struct {
-	Job      *choirv1.SubmitJobRequest // built from a description modified by AdaptJob
+	Job      *choirv1.SubmitJobRequest // the job to replay; prepare its description with AdaptJob
 	Encoders map[string][]byte         // files of the job's encoders, by digest
 	// Feedback selects how nodes receive rows after predicting them. If it is true, the labels are
 	// sent as feedback on the predictions. Otherwise the rows are imported.

@@ -49,8 +49,9 @@ type Model struct {
 	Spec    nn.Spec // the architecture; its loss is not set
 	Params  []float32
 	Classes []string // the class labels stored in the graph, if any
-	// MissingInputs maps a column name to the input that the layers should receive when the value
-	// is missing. It covers only columns whose missing values the graph handles itself.
+	// MissingInputs maps a column name to the number that replaces the column's missing values in
+	// the network's input. It lists only the columns for which the ONNX graph handles missing
+	// values.
 	MissingInputs map[string]float32
 
 	Unmatched []modelimport.UnmatchedCategories
@@ -81,12 +82,12 @@ type scorer interface {
 	// build returns the imported model. The model adds the bias to the scores and then applies the
 	// link function, which is one of those in package forest.
 	build(bias []float32, link string) (Model, error)
-	// scaled returns a copy of the model in which score i is multiplied by by[i]. It also returns
-	// the number of values copied.
+	// scaled returns a copy of the model in which each score is multiplied by the corresponding
+	// element of `by`. It also returns the number of values copied.
 	scaled(by []float32) (scorer, int)
-	// concatScores joins this model with another model that has a single score. The joined model
-	// outputs this model's scores, followed by that score. concatScores also returns the number of
-	// values copied. It returns nil if the two models are of different kinds.
+	// concatScores returns a model that outputs this model's scores, followed by the single score
+	// of the other model. It also returns the number of values copied. The returned model is nil if
+	// the two models are of different kinds.
 	concatScores(other scorer, scores int) (scorer, int)
 }
 
@@ -133,8 +134,8 @@ var operators = map[string]operator{
 }
 
 // Import converts a graph to a Model. Graph inputs are matched to columns by name, or else by
-// position. The last argument is true for a regression model. Its outputs are numbers rather than
-// probabilities, so a final sigmoid is kept.
+// position. Set `numbers` to true for a regression model. Import then keeps a final sigmoid,
+// because the model's outputs are not probabilities.
 func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	output, err := predictionOutput(g)
 	if err != nil {
@@ -226,8 +227,8 @@ func checkOperators(nodes []*onnxfile.Node) error {
 const unsupportedHint = "remove the unsupported steps from the pipeline, or distil a student " +
 	"from the model's predictions with --teacher-outputs"
 
-// evalNode computes the value of a node and stores it under the node's last output, which is where
-// a classifier has its scores.
+// evalNode computes the value of a graph node, and stores the value under the name of the node's
+// last output. The last output is used because classifiers put their scores there.
 func (r *graphReader) evalNode(n *onnxfile.Node) (err error) {
 	i := slices.IndexFunc(n.Inputs, func(name string) bool { return r.tensor(name) == nil })
 	if i < 0 {

@@ -11,9 +11,9 @@ import (
 
 // This file folds post-processing steps into the model's weights and bias.
 
-// rescaled handles a node n that applies arithmetic with a constant to the model's scores. It folds
-// the operation into the model's weights and bias, and reports whether it did. A factor such as -1
-// is not folded if it belongs to one of the post-processing patterns that the importer recognises.
+// rescaled handles a graph node n that shifts or scales the model's scores by a constant. It folds
+// the operation into the model's weights and bias, and reports whether it did. It does not fold a
+// factor, such as -1, that is part of a known post-processing pattern.
 func (r *graphReader) rescaled(n *onnxfile.Node, x value) (_ value, ok bool) {
 	by := r.constant(n, 1).Floats
 	if by == nil && (n.Op == "Add" || n.Op == "Mul") {
@@ -72,8 +72,8 @@ func (r *graphReader) scaled(x value, by []float32) value {
 	return x
 }
 
-// chargeCopy counts copied model parameters towards the maxFeatures limit. A parameter needs much
-// less memory than a feature, so it counts as a fraction of one.
+// chargeCopy counts copied model parameters towards the maxFeatures limit. It counts 256 parameters
+// as one feature, because a parameter needs much less memory.
 func (r *graphReader) chargeCopy(numbers int) { r.features += 1 + numbers/256 }
 
 // sumOfCalibrated merges the folds of a CalibratedClassifierCV into one model that outputs one

@@ -3,13 +3,15 @@ package nn
 import "choir.example/model/kernel"
 
 // gruCell is the gated recurrent unit (Cho et al. 2014). As in cuDNN and PyTorch, the reset gate is
-// applied after the matrix product. The four pre-activation sums are the candidate n, the update
-// gate z, the reset gate r, and q, the recurrent part of the candidate:
+// applied after the matrix product. The output is:
 //
 //	h = (1-z)·tanh(n + r·q) + z·h'
 //
-// h' is the output of the previous time step. The input feeds n, z and r, and h' feeds z, r and q.
-// The columns of the two weight matrices are in these orders.
+// Here h' is the previous time step's output, z is the update gate and r is the reset gate. The
+// candidate state has two parts: n is computed from the input, and q from h'.
+//
+// The input weight matrix has its columns in the order n, z, r. The recurrent weight matrix has
+// them in the order z, r, q.
 var gruCell = cell{sums: 4, inputGates: 3, firstRecurrentGate: 1, forgetGate: -1,
 	forward: gruForward, backward: gruBackward}
 

@@ -81,15 +81,15 @@ func (g *generator) addRows() {
 	g.end()
 }
 
-// exact emits the kernels that multiply and sum 32-bit integers in int64 and float64. They handle
-// only whole vectors of eight-byte elements; Go code handles the remainder.
+// exact emits the kernels that multiply and sum 32-bit integers, using int64 or float64 arithmetic.
+// These kernels process only full SIMD vectors; Go code handles any leftover elements.
 func (g *generator) exact() {
 	g.widen()
 	g.dotTile()
 	g.wideSum("addScaled", "acc []int64, q []int32, w int32", "computes acc += w·q.",
 		func() func(v, acc reg.VecVirtual) {
-			// w is an int32. The float32 broadcast works for it too, because it only copies the
-			// bits.
+			// Broadcast the int32 w with the float32 instruction. This works because the
+			// instruction only copies bits.
 			w := g.scalar("w")
 			return func(v, acc reg.VecVirtual) {
 				g.VPMULDQ(v, w, v)

@@ -119,8 +119,9 @@ func (g *generator) gelu() {
 	})
 }
 
-// tanh emits the rational approximation x·P(x²)/Q(x²), fitted up to the point where tanh rounds to
-// 1 in float32 (Eigen, generic_fast_tanh_float: accurate to a few units in the last place).
+// tanh emits a kernel that approximates tanh x by x·P(x²)/Q(x²). The approximation covers all x up
+// to the point where tanh x rounds to 1 in float32. It comes from Eigen's generic_fast_tanh_float,
+// and is accurate to a few units in the last place.
 func (g *generator) tanh() {
 	g.each("tanh", "dst x", "", "computes dst = tanh x.", 2, func() func(w *walk) {
 		const end = 7.90531110763549805

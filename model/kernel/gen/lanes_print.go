@@ -45,8 +45,8 @@ func (a *neon) whileLeft(left string, n int, body func()) {
 	a.op("ADD $%d, %s", n, left)
 }
 
-// storeLanes stores n consecutive registers, starting at register number first, and advances the
-// pointer. The bytes argument is the number of low bytes to store from each register.
+// storeLanes stores n consecutive registers, starting at register number `first`, and advances the
+// pointer. `bytes` is the number of low bytes to store from each register.
 func (a *neon) storeLanes(pointer string, first, n, bytes int) {
 	if bytes == 16 {
 		a.op("VST1.P %s, %d(%s)", laneList(first, n), 16*n, pointer)

@@ -15,10 +15,10 @@ type Spent struct {
 	Delta   float64       `json:"delta"`
 	Jobs    int           `json:"jobs"`
 	Policy  policy.Policy `json:"policy"`
-	// Unprotected and OtherUnit count the jobs that Epsilon does not cover. Unprotected is the
-	// number of non-private jobs that the node is known to have participated in. OtherUnit is the
-	// number of private jobs that may protect a different unit than the policy requires, such as
-	// single rows instead of users.
+	// Unprotected and OtherUnit count the jobs that Epsilon does not cover. Unprotected counts the
+	// non-private jobs in which the node is known to have participated. OtherUnit counts the
+	// private jobs whose privacy unit may differ from the policy's. For example, a job may protect
+	// single rows when the policy requires whole users to be protected.
 	Unprotected int `json:"unprotected_jobs"`
 	OtherUnit   int `json:"other_unit_jobs"`
 	// Queries is the number of queries to which the node is known to have responded without noise.
@@ -28,23 +28,26 @@ type Spent struct {
 	// owner has agreed to rely on those peers' noise and the result is lower than Epsilon.
 	// Otherwise it is 0.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
-	// Days breaks down the spending by the day on which rows arrived. It is nil unless a job had a
-	// window. If Days is set, Epsilon is the highest epsilon of any day.
+	// Days breaks down the spent budget by the day on which rows arrived. It is nil unless some job
+	// read only a window of recent days. If Days is set, Epsilon is the highest epsilon of any day.
 	Days *SpentDays `json:"days,omitempty"`
-	// Standing is nil unless the node has restored another node's rows or has retired.
+	// Standing describes how restores and retirement have affected the budget. It is nil unless the
+	// node has restored another node's rows or has retired.
 	Standing *Standing `json:"standing,omitempty"`
 }
 
 // SpentDays breaks down the spent budget by the day on which rows first reached the node.
 type SpentDays struct {
 	Periods []SpentPeriod `json:"periods"` // oldest first; never empty
-	// NewRows is the epsilon that even newly arriving rows start with. It is the cost of the jobs
-	// without a window, which are charged to all rows.
+	// NewRows is the epsilon that counts as already spent when a new row arrives. It comes from the
+	// jobs that are not limited to a window of recent days, because those jobs are charged to all
+	// rows.
 	NewRows float64 `json:"epsilon_of_new_rows"`
 }
 
-// SpentPeriod is the epsilon spent on each row that first reached the node within a range of UTC
-// days. Rows are identified by their key, so importing a row again does not change its day.
+// SpentPeriod gives the epsilon spent per row, for the rows that first reached the node between two
+// UTC days. Importing a row again does not change its day, because the row is recognised by its key
+// column.
 type SpentPeriod struct {
 	First   string  `json:"first_day"` // such as 2026-12-31
 	Last    string  `json:"last_day"`
@@ -100,8 +103,8 @@ func (b ledgerState) countJobs() int {
 	return len(union(names, nil))
 }
 
-// queryPrefix is put before the name of a query in the ledger's list of jobs that received updates
-// without noise. Job names contain no spaces, so the result cannot be confused with a job name.
+// queryPrefix distinguishes queries from jobs in the ledger's list of jobs that received updates
+// without noise. A prefixed name never equals a job name, because job names contain no spaces.
 const queryPrefix = "query "
 
 // unprotected returns the jobs to which the node has sent updates without noise.

@@ -8,25 +8,27 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// A node detects a wrong unit by comparing its values with the range that is typical for the
-// federation. That range comes from a job's statistics, which may be recomputed from only a few
-// days of rows. One node that uses a different unit, such as cents, can dominate such statistics.
-// New statistics therefore do not simply replace the range. They widen it only as far as the other
-// nodes' values have moved, and they never narrow it so much that this node's previously typical
-// values fall outside it.
+// A node detects a wrong unit, such as cents instead of euros, by comparing its values with the
+// federation's typical range. That range comes from a job's statistics, which may be recomputed
+// from only a few days of rows. A single node with a wrong unit can dominate such statistics, so
+// new statistics do not simply replace the range:
+//
+//   - The range widens only as far as the other nodes' values require.
+//   - The range never narrows so much that it excludes values that used to be typical for this
+//     node.
 
 // typicalBounds is the range of magnitudes that a node considers typical for a column.
 type typicalBounds struct {
 	validate.TypicalRange
 	// Floor and Ceiling limit how far new statistics can narrow the range: Max stays above Floor,
-	// and Min stays below Ceiling. They are derived from this node's own values, so that rows that
-	// were once typical are not reported later. Both are 0 until the node has contributed enough
-	// rows to the statistics.
+	// and Min stays below Ceiling. Both limits are derived from this node's own values, so that
+	// values that were once typical never trigger a warning later. Both are 0 until the node has
+	// contributed enough rows to the statistics.
 	Floor, Ceiling float64 `json:",omitempty"`
 }
 
-// updateBounds returns each column's typical range, updated with new statistics. The own argument
-// holds the statistics of this node's rows, and may be nil.
+// updateBounds returns each column's typical range, updated with new statistics. `own` holds the
+// statistics of this node's rows, and may be nil.
 func updateBounds(
 	before map[string]typicalBounds, stats, own *schemas.Statistics, noised bool,
 ) map[string]typicalBounds {
@@ -61,8 +63,8 @@ func updateBounds(
 	return all
 }
 
-// update moves the bounds towards a range that was computed from new statistics. The second
-// argument is the magnitude of the other nodes' values, or 0 if it is unknown.
+// update moves the bounds towards the range `to`, which was computed from new statistics. `others`
+// is the magnitude of the other nodes' values, or 0 if it is unknown.
 func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
 	was := u.TypicalRange
 	if to.Min < was.Min {

@@ -13,7 +13,7 @@ import (
 // all rows.
 type Mark struct {
 	Arrived int64  `json:"arrived"` // Unix time in seconds
-	Place   uint64 `json:"place"`   // orders the rows that arrived in the same second
+	Place   uint64 `json:"place"`   // tie-breaker for rows that arrived in the same second
 }
 
 // EndOf returns the position in arrival order just after all rows that arrived before t.
@@ -42,10 +42,12 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 	return last, nil
 }
 
-// Arrivals calls do with the training and validation rows that arrived between the position after
-// and the time before. If there are more than maxRows, it uses only the newest. A row that replaces
-// an existing row does not count as a new arrival. The callback's has argument lists the items that
-// each row's owner already had.
+// Arrivals passes newly arrived training and validation rows to the callback. These are the rows
+// that arrived later than the position `after` and earlier than the time `before`. If there are
+// more than maxRows, it passes only the newest. A row that replaces an existing row does not count
+// as new.
+//
+// For each row, the callback also receives the items that the row's owner already had (`has`).
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {
@@ -63,15 +65,15 @@ func (r *Reader) Arrivals(
 // zero value is an empty cache.
 type OrderCache struct {
 	table *store.Store
-	// from is the snapshot that the previous reader used. It is closed, and is kept only because
-	// its Err method reports whether rows have been removed since then.
+	// The previous reader's snapshot. It is already closed, but its Err method still reports
+	// whether rows have been removed since the snapshot was taken.
 	from  *store.Snapshot
 	order *timeOrder
 }
 
-// Incremental is like Background, for callers that read a table repeatedly. It caches the time
-// order of the table's blocks in l, so that the next call has to index only the blocks that have
-// changed.
+// Incremental is like Pool.Background, for callers that read a table repeatedly. It saves the time
+// order of the table's blocks in the given cache. The next call then has to index only the blocks
+// that have changed.
 func (p *Pool) Incremental(
 	table *store.Store, schema *schemas.Schema, l *OrderCache,
 ) (*Reader, error) {
@@ -99,8 +101,8 @@ func (r *Reader) StoredAfter(after Mark, maxRows int) (Stored, error) {
 	return Stored{s}, err
 }
 
-// StoredUntil returns the rows in the training window that arrived no later than the position last.
-// It includes all rows that arrived in the same second as last.
+// StoredUntil returns the rows in the training window that arrived up to the given position. It
+// includes all rows that arrived in the same second as that position.
 func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 	from, err := r.startOf(r.train)
 	if err != nil {
@@ -113,8 +115,8 @@ func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 // Len returns the number of rows.
 func (s Stored) Len() int { return s.s.n }
 
-// Each calls do with each row. The row is valid only during the call. Each calls pause before it
-// reads a block.
+// Each passes every row to the `do` callback. The row is valid only during that call. The `pause`
+// callback is called before each block of rows is read.
 func (s Stored) Each(pause func() error, do func(schemas.Row)) error {
 	for block, n := range s.s.counts {
 		if n == 0 {

@@ -9,37 +9,37 @@ import (
 	"choir.example/internal/platform/memory"
 )
 
-// ownerReader reads a table in batches that fit in memory, called windows. All rows of one row
-// owner are in the same window, in their stored order, as item histories and per-user clipping
-// require. Owners are assigned to windows by ranges of a hash of their id. Filling each window
-// takes a full table scan. If all rows fit in memory, there is a single window.
+// ownerReader reads a table in batches that fit in memory. All rows of one owner are in the same
+// batch, in their stored order. Item histories and per-user gradient clipping need this. Owners are
+// assigned to batches by a hash of their id. Loading each batch takes a full table scan. If all
+// rows fit in memory, there is a single batch.
 type ownerReader struct {
 	*rows
 	w *window
-	// singleOwner is true if the buffer w is known to be full of one row owner's rows.
+	// singleOwner is true if the buffer is known to be full, and all its rows have the same owner.
 	singleOwner bool
 	offset      int      // offset of the owner column in a row
 	hashes      []uint64 // hashes holds the hash of the row owner's id for each row in the buffer w.
 	mine        []bool
-	// share is the fraction of all row owners that each batch tries to load. It sets the width of
-	// the batch's range of hashes.
+	// share is the fraction of all row owners that each batch tries to load. A batch selects its
+	// owners by hashing their ids, and covers this fraction of the possible hashes.
 	share float64
 
 	// pick selects the owners to read. If it is nil, all owners are read.
 	pick func(owner uint64) bool
-	// truncate decides what happens if one row owner has more rows than fit in the buffer. If it is
-	// true, the excess rows are dropped. Otherwise the buffer is enlarged, and reading fails if
-	// there is not enough memory for that.
+	// truncate is true if excess rows are dropped when one owner has more rows than the buffer
+	// holds. If it is false, the buffer is enlarged instead, which fails if there is not enough
+	// memory.
 	truncate bool
 
-	// seed is mixed into the hashes of the row owners' ids. from is the lowest hash that the next
-	// batch covers.
+	// The seed is mixed into the hash of each row owner's id. `from` is the lowest such hash in the
+	// next batch of owners.
 	seed, from uint64
 	done       bool
 }
 
-// ownerRowBytes is the extra memory per row that grouping rows by their owner needs. It covers the
-// owner's hash, the item histories and schemas.Holdings.
+// ownerRowBytes is the extra memory that each row needs when rows are grouped by their owner. It
+// includes the owner's hash, the item histories and the row's entry in schemas.Holdings.
 const ownerRowBytes = 80
 
 // histories returns a reader that keeps each row owner's rows together, so that the schema's item
@@ -64,8 +64,8 @@ func (s *rows) histories() (*ownerReader, error) {
 	return s.byOwner(place, maxRows, float64(all)), nil
 }
 
-// checkRows is called when n rows must be loaded at once but exceed the usual memory limit for
-// rows. It allows this if the node owner has set no memory budget and the machine has enough
+// checkRows decides whether n rows may be loaded at once although they exceed the usual memory
+// limit. It returns nil if the node owner has set no memory budget and the machine has enough
 // memory. Otherwise it returns an error.
 func (s *rows) checkRows(what string, n int, otherwise string) error {
 	b, need := s.pool.budget, int64(n)*(s.rowBytes()+ownerRowBytes)
@@ -76,9 +76,9 @@ func (s *rows) checkRows(what string, n int, otherwise string) error {
 	return b.memoryError(fmt.Sprintf("%s %d rows at once", what, n), need, enough, otherwise)
 }
 
-// byOwner returns a reader that loads up to maxRows rows at a time and keeps each row owner's rows
-// together. place is the offset of the owner column, and expected is the estimated total number of
-// rows.
+// byOwner returns a reader that loads up to maxRows rows at a time and keeps the rows of each owner
+// together. `place` is the offset of the owner column in a row. `expected` is the estimated total
+// number of rows.
 func (s *rows) byOwner(place, maxRows int, expected float64) *ownerReader {
 	o := &ownerReader{rows: s, w: newWindow(max(maxRows, 1), s.values), offset: place, share: 1}
 	if expected > float64(maxRows) {
@@ -87,8 +87,8 @@ func (s *rows) byOwner(place, maxRows int, expected float64) *ownerReader {
 	return o
 }
 
-// targetFill is the fraction of its buffer that an ownerReader aims to fill with each batch. If the
-// buffer overflows anyway, about a quarter of the row owners in it are deferred to the next batch.
+// targetFill is how full an ownerReader aims to make its buffer with each batch of rows. If the
+// buffer still overflows, about a quarter of the batch's row owners are deferred to the next batch.
 const targetFill = .9
 
 // begin starts a pass over the rows. The seed decides which row owners are read in the same batch.
@@ -136,8 +136,8 @@ func (o *ownerReader) fill() error {
 	return nil
 }
 
-// widen is called if a single row owner has n rows, which is more than the buffer holds. It
-// enlarges the buffer and reads the batch again.
+// widen enlarges the buffer to n rows and reads the batch again. It is called when the rows of a
+// single owner do not fit in the buffer.
 func (o *ownerReader) widen(n int) error {
 	if err := o.checkRows("the history of one customer requires loading", n,
 		"leave the owner column empty in rows that belong to no customer"); err != nil {
@@ -147,10 +147,11 @@ func (o *ownerReader) widen(n int) error {
 	return o.fill()
 }
 
-// narrow frees space when the buffer is full and another row, whose owner has hash h, must be
-// added. It defers the row owners with the highest hashes to the next batch, and returns the
-// highest hash that the current batch still covers. If all rows have the same owner, nothing can be
-// deferred, and it returns to unchanged.
+// narrow frees space in a full buffer so that another row can be added. h is the hash of that row's
+// owner, and `to` is the highest owner hash that the current batch covers.
+//
+// It defers the owners with the highest hashes to the next batch, and returns the new value of
+// `to`. If all rows have the same owner, nothing can be deferred, and `to` is unchanged.
 func (o *ownerReader) narrow(h, to uint64) uint64 {
 	bottom, top := min(h, o.hashes[0]), max(h, o.hashes[0])
 	if !o.singleOwner {

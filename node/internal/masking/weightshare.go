@@ -9,9 +9,9 @@ import (
 )
 
 // share returns the largest fraction of the group's sum that could come from this node. It also
-// returns an error if the fraction exceeds the node owner's limit. The node must decide before it
-// masks its update: once the update is uploaded, the other members can unmask the sum without this
-// node's help.
+// returns an error if the fraction exceeds the node owner's limit. This check must happen before
+// the node masks its update. Once the update is uploaded, the other members can unmask the sum
+// without this node's consent.
 func (w *Work) share(j groupState) (float64, error) {
 	sum := updatecodec.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
 	return sum.MaxShare(), checkShare(sum, w.MaxShare)
@@ -29,9 +29,9 @@ func checkShare(sum weight.Sum, bound float64) error {
 		"policy has max_share: %v; the job needs %s", weight.Percent(sum.MaxShare()), bound, hint)}
 }
 
-// sumInSet returns the weights in the sum of evaluations over the node's fixed set, for checking
-// the node's fraction of that sum. The sum is unmasked only if all members of the set contribute,
-// so the result assumes no dropouts.
+// sumInSet describes the weights of the nodes whose evaluations are summed in this node's fixed
+// set. The result is used to check that this node does not dominate the sum. It assumes no
+// dropouts, because the sum is unmasked only if every member of the set contributes.
 func (w *Work) sumInSet(j groupState) weight.Sum {
 	g := j.node.Group()
 	sum := updatecodec.SumOf(g, j.set, w.Weight, w.Task.Job.WeightCap)

@@ -11,13 +11,13 @@ import (
 // KindQuery is the Sent.Kind of a response to a query.
 const KindQuery = "query"
 
-// queryTTL is how long the node keeps listing a query among the finished jobs in its polls. The
-// query's round ends long before this time has passed.
+// queryTTL is how long the node's polls keep reporting a query as finished. It is much longer than
+// the query's round.
 const queryTTL = time.Hour
 
-// Queries maps the name of each query to the time at which the node accepted it. Each query runs as
-// a separate job, and the node lists its finished jobs in every poll. The times are used to remove
-// old queries from that list, which would otherwise grow to dozens of names.
+// Queries maps the name of each query to the time at which the node accepted the query. The times
+// are used to expire old queries. Each query runs as a separate job, so the list of finished jobs
+// in the node's polls would otherwise keep growing.
 type Queries map[string]time.Time
 
 // Queries returns the queries to which the node has responded.
@@ -34,8 +34,8 @@ func (j *Journal) Queries() Queries {
 // QueryNames returns the sorted names of the queries to which the node has responded.
 func (j *Journal) QueryNames() []string { return slices.Sorted(maps.Keys(j.Queries())) }
 
-// Expire removes queries older than queryTTL from q and from a list of finished attempts, and
-// returns the list.
+// Expire removes the queries that are older than queryTTL from q. It also removes their attempts
+// from the list `finished`, and returns the updated list.
 func (q Queries) Expire(finished []*choirv1.RoundKey, now time.Time) []*choirv1.RoundKey {
 	for name, at := range q {
 		if now.Sub(at).Abs() > queryTTL {

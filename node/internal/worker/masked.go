@@ -84,8 +84,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
 			w.Trainer.Records.HasEvaluated(t.Job.Name, t.Model) {
-			// The node may already have contributed its evaluation of this model to a void round.
-			// An evaluation must never be part of two sums, so send an empty one.
+			// The node has evaluated this model before, perhaps in a void round whose sum was
+			// unmasked. The same evaluation must never be part of two sums, so send an empty
+			// evaluation.
 			clear(u.Evaluations)
 			work.Withheld = true
 		}
@@ -115,9 +116,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 		if f := w.Observe.Holding; f != nil {
 			f(h.Job, h.Round, h.Attempt, (&fedavg.Payload{Header: h, Update: *u}).Encode())
 		}
-		// Give the session the rows from which the update was computed, so that erasing any rows
-		// cancels the update. Private jobs are exempt: their updates are noised, and dropping one
-		// would reveal that the erased customer had rows.
+		// Tell the secure aggregation session which rows the update was computed from, so that an
+		// erasure cancels the update. Skip this for a private job. Its updates contain noise, and
+		// cancelling one would reveal that the erased customer had rows.
 		if rows := w.Trainer.Source(); rows != nil && !t.Spec.IsPrivate() {
 			work.Rows = rows
 		}
@@ -126,9 +127,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	})
 }
 
-// prepareForSets configures a masked round for a job that sums its evaluations and statistics over
-// fixed sets of nodes. It records whether the evaluations are summed separately from the rest of
-// the update, and whether this node has validation rows.
+// prepareForSets configures a masked round for a job that has fixed sets of nodes. It records in r
+// whether evaluations are summed separately from the rest of the update. It records in `work`
+// whether this node has validation rows.
 func (w *Worker) prepareForSets(
 	t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work,
 ) {
@@ -140,9 +141,9 @@ func (w *Worker) prepareForSets(
 	}
 }
 
-// SessionEnded records the result of an attempt's secure aggregation session. The why argument is
-// nil if the round's sum includes the node's update. If the node dropped out, SessionEnded returns
-// a message that declines the attempt, to be sent to the coordinators. Otherwise it returns nil.
+// SessionEnded records the result of an attempt's secure aggregation session. `why` is nil if the
+// round's sum includes the node's update. If the node dropped out, SessionEnded returns a Decline
+// message to send to the coordinators. Otherwise it returns nil.
 func (w *Worker) SessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	out, left := errors.AsType[*masking.ExcludedError](why)
 	switch {
@@ -166,9 +167,9 @@ func (w *Worker) SessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline
 	return declineFor(key, why)
 }
 
-// declineLost takes attempts in which the node has sent a masked update, and declines those whose
-// secure aggregation session no longer exists. The coordinators would otherwise wait for the node
-// to complete the remaining steps.
+// declineLost declines each of the given attempts whose secure aggregation session no longer
+// exists. The node has already sent a masked update in these attempts, so the coordinators would
+// otherwise wait for it to complete the remaining protocol steps.
 func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	for _, key := range keys {
 		if _, ok := w.Sessions.Find(key); !ok {
@@ -177,10 +178,10 @@ func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// DeclineUnconfirmed is called after each poll. It handles masked updates that the node sent before
-// it restarted, and for which it had no receipt or refusal at startup. If the poll returned no task
-// (t is nil), the node declines all of their attempts. Otherwise it stops tracking the attempts of
-// the task's job, because the new task supersedes them.
+// DeclineUnconfirmed is called after each poll. It handles the masked updates that the node sent
+// before a restart, and whose outcome is unknown. If the poll returned no task (t is nil), the node
+// declines the attempts of all these updates. Otherwise it forgets the updates that belong to the
+// task's job, because the new task supersedes them.
 func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	w.unconfirmed = slices.DeleteFunc(w.unconfirmed, func(key *choirv1.RoundKey) bool {
 		if t == nil {
@@ -190,15 +191,15 @@ func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	})
 }
 
-// UploadInBackground sends masked updates while the node works on a task, so that the rounds of
-// other jobs need not wait for that task. It runs until ctx is done, and reports whether it sent
-// any update whose outcome still has to be recorded.
+// UploadInBackground sends the masked updates of other jobs while the node works on a task, so that
+// those jobs need not wait for the task to finish. It runs until ctx is done. It returns true if it
+// sent an update, whose outcome must then still be recorded.
 func (w *Worker) UploadInBackground(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
 		if proto.Equal(t.Key, task) {
-			// The update belongs to the current task, so let the task upload it. An upload started
-			// here would be interrupted when ctx ends shortly, and resuming it would cost a round
-			// trip.
+			// The update belongs to the current task, so let the task upload it. ctx is about to
+			// end, which would interrupt an upload that started here. Resuming that upload would
+			// cost an extra round trip.
 			break
 		}
 		err := w.uploadSpooled(ctx, t)

@@ -41,7 +41,8 @@ func (s *Submission) couldBeMasked() bool {
 	return err == nil
 }
 
-// largeUpdateBytes is the size at which uploading an update takes seconds on a slow connection.
+// largeUpdateBytes is the size above which an update counts as large. Such an update takes seconds
+// to upload on a slow connection.
 const largeUpdateBytes = 64 << 10
 
 func (s *Submission) maskingCostNote() string {

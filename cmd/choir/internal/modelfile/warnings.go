@@ -14,9 +14,9 @@ import (
 	"choir.example/model"
 )
 
-// warnOfScaling warns about a pipeline that scales numeric columns before a tree ensemble. The ONNX
-// converter rounds differently from scikit-learn. The difference matters only for values at a split
-// threshold, so a parity check can miss it.
+// warnOfScaling warns about a pipeline that scales numeric columns before a tree ensemble. The
+// scaler rounds differently in ONNX than in scikit-learn, so a value at a split threshold may take
+// the other branch. Comparing the two models' predictions on sample rows can miss such rare cases.
 func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	if s.Inputs() != schemas.InputsRawNaN || !IsONNX(path) {
 		return
@@ -43,10 +43,9 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	}
 }
 
-// warnOfClassOrder warns if the order of the classes in the schema may differ from their order in
-// an XGBoost or LightGBM model. Such model files do not store class names. Comparing predictions
-// with the original model's cannot reveal the mismatch either, unless those predictions have class
-// names.
+// warnOfClassOrder warns if the schema may list the classes in a different order than an XGBoost or
+// LightGBM model does. The order cannot be checked, because these model files store no class names.
+// Reference predictions from the original model help only if they include class names.
 func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
 	const unnamed = "warning: the model file has no class names, so choir cannot check the class " +
 		"order (scikit-learn sorts classes); "

@@ -17,21 +17,21 @@ import (
 // A combined file holds the rows of several shops. One of its columns identifies the shop of each
 // row.
 
-// Group is one node created by choir try --nodes-by, with the column values that belong to it.
+// Group lists the column values whose rows `choir try --nodes-by` assigns to one node.
 type Group struct {
 	Name   string // the name that choir try displays
 	Values []string
 }
 
-// unscreened matches any letter outside the scripts listed here. In other scripts, choir cannot
-// detect whether a column holds people's names. Split does not name a shop after a value with such
-// a letter, because node names stay in the audit log permanently.
+// unscreened matches any letter in a writing system for which choir cannot detect people's names.
+// Split never names a shop after a value that contains such a letter. The value could be a person's
+// name, and node names stay in the audit log permanently.
 var unscreened = regexp.MustCompile(
 	`[^\PL\p{Latin}\p{Cyrillic}\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー]`)
 
-// Split divides one shop (all) into one shop for each group. The new shops keep its file and format
-// options, and select their rows by the given column. If the names of several groups map to the
-// same node name, those shops get numbered names instead.
+// Split divides a shop with a combined file (`all`) into one shop per group. Each new shop has the
+// same file and format options, but reads only the rows whose value in the given column belongs to
+// its group. If several shops would get the same node name, they get numbered names instead.
 func Split(all Shop, column string, groups []Group) []Shop {
 	shops, count := make([]Shop, len(groups)), map[string]int{}
 	for i, g := range groups {
@@ -98,8 +98,8 @@ func (f File) checkFilters() error {
 	return err
 }
 
-// CheckUnlisted returns an error if a combined file has column values that shops.yaml does not
-// list. The counts argument maps each value to its number of rows in the file.
+// CheckUnlisted returns an error if a combined file has rows whose value in the shop column is not
+// listed in shops.yaml. `counts` maps each value of that column to its number of rows.
 func (f File) CheckUnlisted(file string, counts map[string]int) error {
 	const maxNamed = 5
 	known, err := f.shopsByValue()

@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// FileZone returns the time zone of a file's time column. It returns the Zone option if the user
-// set it. Otherwise it returns the argument, which is the zone in the file's metadata. It returns
-// "" if neither gives a zone.
+// FileZone returns the time zone of a file's time column. This is p.Zone if the user set that
+// option, and otherwise the zone from the file's metadata (`noted`). It returns "" if neither gives
+// a zone.
 func (p Parser) FileZone(noted string) string {
 	// Ignore UTC in the metadata, because many programs write it whatever the local time zone is.
 	if timezone.IsUTC(noted) {
@@ -32,8 +32,8 @@ func KnownZone(name string) string {
 }
 
 // chooseZones selects two time zones: one for parsing the file's times, and one for computing
-// features such as the hour and weekday. The last argument is the zone in the metadata of the
-// file's time column, or "" if there is none.
+// features such as the hour and weekday. `noted` is the zone that the file's metadata gives for its
+// time column, or "" if there is none.
 func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string) {
 	f.zones = schemas.Zones{Hours: s.Zone(), Written: KnownZone(config.Zone)}
 	own := config.FileZone(noted)
@@ -47,8 +47,8 @@ func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string)
 		f.earlierZone = config.Zone
 	}
 	f.zone, _ = LoadZone(config.Zone) // an invalid zone is reported by Config.Check
-	// The time column already uses the schema's zone for times that have none, so no separate zone
-	// is needed.
+	// Times without a zone are read in the schema's zone by default. No override is needed if the
+	// configured zone is the same.
 	if config.Zone == s.Zone() {
 		f.zone = nil
 	}
@@ -59,11 +59,11 @@ func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string)
 // so callers must not use it as evidence of a wrong time zone.
 func IsMidnight(t time.Time) bool { return t.Unix()%(24*60*60) == 0 }
 
-// zoneSample is the sampling interval of checkZone, which checks one time out of every zoneSample.
+// zoneSample is the sampling interval of checkZone: only every 61st timestamp is checked.
 const zoneSample = 61
 
-// checkZone records a warning if the hour derived from a time is probably not the local hour of the
-// event.
+// checkZone records a warning if the time zone settings look wrong for the given time. With a wrong
+// zone, the hour-of-day feature would not be in local time.
 func (f *timeParser) checkZone(text string) {
 	if f.checked++; f.checked%zoneSample != 1 || f.zoneWarning != "" {
 		return
@@ -105,7 +105,7 @@ func Instant(text string) (t time.Time, ok bool) {
 	var x float64
 	if schemas.ParseNumber(text, &x) == nil {
 		t, unit := schemas.TimeOf(x)
-		// A number that would be a time before 1980 is assumed to be a counter, not a timestamp.
+		// If the number, read as a timestamp, is before 1980, assume that it is a counter instead.
 		return t, unit.SinceEpoch() && t.Year() >= 1980
 	}
 	t, err := schemas.ReadTime(text, time.UTC)

@@ -21,14 +21,14 @@ type DB struct {
 	path    string
 	maxSize int64                    // file size in bytes above which new rows are rejected
 	bolt    atomic.Pointer[bbolt.DB] // the open bbolt file; compaction replaces it
-	// writes is held while writing to the bbolt file or the key file, and while compaction replaces
-	// the bbolt file.
+	// This mutex is held during every write to the bbolt file or the key file, and while compaction
+	// replaces the bbolt file.
 	writes sync.Mutex
 	closed bool // set by Close; guarded by the writes mutex
 	box    *seal.Box
 	now    func() time.Time
-	// erasures counts the committed erasures, and Close increments it too. Snapshot.Erased checks
-	// whether it has changed.
+	// erasures is a counter that is incremented by each committed erasure, and by Close.
+	// Snapshot.Erased checks whether the counter has changed.
 	erasures atomic.Uint64
 	log      *slog.Logger
 	changed  chan struct{} // signalled when the rows or the schema change
@@ -40,7 +40,7 @@ type DB struct {
 	damage knownDamage
 
 	state               atomic.Pointer[State]
-	lastBlob, lastPlace atomic.Uint64 // highest blob id and Block.Place allocated so far
+	lastBlob, lastPlace atomic.Uint64 // highest blob id and block position allocated so far
 	// mapped is the number of bytes read from the memory-mapped file since its pages were last
 	// released (see releaseMapping).
 	mapped atomic.Int64
@@ -49,8 +49,8 @@ type DB struct {
 	// lock to commit.
 	edits chan struct{}
 	keys  *keyFile // the table's key file; guarded by the edit lock
-	// hintDrift is the difference between the checksum of the feedback index and that of the
-	// feedback rows. It is 0 if the index is up to date. It is guarded by the edit lock.
+	// hintDrift is the difference between two checksums: that of the feedback index and that of the
+	// feedback rows. It is 0 if the index is up to date. The edit lock guards this field.
 	hintDrift uint64
 
 	journal journal // write-ahead log for small commits; guarded by the edit lock
@@ -60,7 +60,7 @@ type DB struct {
 	mu      sync.Mutex
 	staging int // number of open transactions started by Begin
 
-	// pins guards the fields below. It is also held while a commit replaces the state field.
+	// This mutex guards the fields below. A commit also holds it while replacing DB.state.
 	pins      sync.Mutex
 	snapshots map[*Snapshot]struct{}
 	epoch     epoch
@@ -79,9 +79,8 @@ const (
 	KeysFileName = "store.keys"
 )
 
-// layout is the version of the file format. A stored version that differs from this string in only
-// one bit is treated as file damage. The string of any future version must therefore differ in at
-// least two bits.
+// layout is the version string of the file format. Any future version string must differ from it in
+// at least two bits, because a one-bit difference is treated as file damage.
 const layout = "3"
 
 var (
@@ -121,8 +120,8 @@ func (db *DB) view(f func(btx *bbolt.Tx) error) error {
 	})
 }
 
-// beginView starts a read-only bbolt transaction, retrying if shrink replaces the file
-// concurrently.
+// beginView starts a read-only bbolt transaction. It retries if compaction replaces the bbolt file
+// at the same moment.
 func (db *DB) beginView() (*bbolt.Tx, error) {
 	for {
 		bolt := db.bolt.Load()

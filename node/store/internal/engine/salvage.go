@@ -14,9 +14,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A file with damaged pages or a damaged directory is never modified. Instead, its readable
-// contents are copied to a new file, in which lost rows appear as damaged blocks. The new file is
-// repaired in the usual way, and then atomically replaces the old file.
+// A database file with damaged pages or a damaged directory is never repaired in place. Salvage
+// copies its readable contents to a new file, and marks the unreadable blocks of rows as damaged.
+// The caller then repairs the new file, and atomically replaces the old file with it.
 
 // rebuiltSuffix is the suffix of the temporary file into which Salvage copies the readable contents
 // of a damaged file. If a crash leaves the temporary file behind, Open removes it.
@@ -44,13 +44,14 @@ type Salvaged struct {
 	// Recreated lists the ids of the imports whose record was lost and has been rebuilt from their
 	// blocks.
 	Recreated []string
-	// Lost counts, for each import, the rows whose blocks are missing altogether. It does not count
-	// blocks that are known but unreadable, which remain in DB as damaged blocks.
+	// Lost counts, for each import, the rows whose blocks are missing altogether. It excludes the
+	// rows in blocks that exist but cannot be read. Those blocks stay in the new database, marked
+	// as damaged.
 	Lost []LostRows
 
 	path string // path of the damaged file
-	// live is the damaged table if that table is open, and nil otherwise. The state of an open
-	// table is taken from memory instead of from the damaged file.
+	// If the damaged table is open, `live` is its database; otherwise it is nil. The state of an
+	// open table is taken from memory instead of from the damaged file.
 	live  *DB
 	keys  *keyFile
 	file  *damagedFile
@@ -232,9 +233,9 @@ func (s *Salvaged) recount() {
 	}
 	for _, r := range st.Imports {
 		before, known := had[r.ID]
-		// If the import's record was lost, so were its split percentages. Substitute rough values
-		// that give a share to each split that has rows. Private jobs only check which splits are
-		// used, not the percentages.
+		// The import's split percentages were lost together with its record. Make up percentages
+		// that are non-zero for each split that has rows. Exact values are not needed, because
+		// private jobs check only which splits are in use.
 		if !known {
 			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
 			r.Shares.Validation, r.ByKey = 100-r.Shares.Train-r.Shares.Held, r.Feedback
@@ -342,9 +343,9 @@ func (s *Salvaged) replay() error {
 	return err
 }
 
-// AdoptSchema checks the schema that was recovered from a damaged file. It returns an error if that
-// schema is an outdated version that does not fit the rows. Otherwise it stores the schema's row
-// layout again, because the stored copy may have been lost. tx must be a transaction of s.DB.
+// AdoptSchema checks the schema that was recovered from a damaged file. It returns an error if the
+// schema is outdated and does not match the stored rows. Otherwise it saves the schema's row
+// layout, in case the saved copy was lost. tx must be a transaction of s.DB.
 func (tx *Tx) AdoptSchema(s *Salvaged) error {
 	if s.live == nil && tx.outgrowsSchema() {
 		return errEarlierSchema
@@ -355,8 +356,9 @@ func (tx *Tx) AdoptSchema(s *Salvaged) error {
 	return tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded)
 }
 
-// countLost adds to s.Lost the rows that were lost with a damaged journal. It compares the row
-// counts in st with those in the readable journal records after the damage (later).
+// countLost adds to s.Lost the rows that were lost because the journal was damaged. `later` holds
+// the readable journal records that follow the damage. The lost rows are those that these records
+// count but the recovered state st does not.
 func (s *Salvaged) countLost(st *State, later []*delta) {
 	var counted []string
 	for _, d := range slices.Backward(later) {

@@ -12,9 +12,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// feedbackKeys prevents feedback from adding a row whose key is already in the table. Such a key
-// belongs to a row from a file or from another prediction. The label of that row is treated as an
-// outcome that was reported earlier.
+// feedbackKeys prevents prediction feedback from adding a row with a duplicate row key. The table
+// may already have a row with that key, from a file or from another prediction. That row's label is
+// then treated as an outcome that was reported earlier.
 type feedbackKeys struct {
 	tx   *table.Tx
 	keys *schemas.Keys // nil if the table has no key
@@ -50,10 +50,10 @@ func (f *feedbackKeys) close() {
 	}
 }
 
-// others returns the rows of an outcome that should be stored as feedback. It omits a row if its
-// key already belongs to a row from a file or from another prediction. If the replace argument is
-// true, it corrects the label of that existing row instead. The known argument holds the rows that
-// are already stored for this outcome.
+// others returns those rows of an outcome that should be stored as feedback. It omits a row if a
+// row with the same key already came from a file or from another prediction. If `replace` is true,
+// it also corrects the label of that existing row. `known` holds the rows that are already stored
+// for this outcome.
 func (f *feedbackKeys) others(
 	o Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
@@ -89,7 +89,7 @@ func (f *feedbackKeys) others(
 	return rows, nil
 }
 
-// among reports whether any of the outcome's stored rows (known) has the given key.
+// among reports whether any of the given feedback rows has the given row key.
 func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	return slices.ContainsFunc(known, func(a feedbackRow) bool {
 		own, ok := table.RowKey(f.keys, a.row)
@@ -97,9 +97,9 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	})
 }
 
-// elsewhere reports whether the key belongs to a stored row that is not one of the current
-// outcome's own rows (known). If that row's label differs from the given label, elsewhere returns
-// an error. If the replace argument is true, it corrects the label instead.
+// elsewhere reports whether the table has a row with the given key, apart from the current
+// outcome's own rows (`known`). If that row has a different label, elsewhere corrects the label
+// when `replace` is true, and otherwise returns an error.
 func (f *feedbackKeys) elsewhere(
 	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
@@ -134,8 +134,8 @@ func (f *feedbackKeys) elsewhere(
 	return false, nil
 }
 
-// first returns when a row's key was first seen. It returns 0 if the key is new or the row has no
-// key.
+// first returns the time at which the table first received a row with this row's key. It returns 0
+// if the key is new or the row has no key.
 func (f *feedbackKeys) first(row schemas.Row) (int64, error) {
 	key, ok, err := f.keyOf(row)
 	if !ok {

@@ -23,8 +23,8 @@ type Loss struct {
 	Gaps    []Gap
 }
 
-// IsWhole reports whether the named index is intact. The names argument must list all stored values
-// whose names start with the index's name.
+// IsWhole reports whether the index with the given name is intact. `names` must list every name in
+// `values` that has the index's name as a prefix.
 func IsWhole(values Values, name string, names []string) bool {
 	x, err := Open(values, name)
 	if err != nil || len(x.runs) == 0 && len(runsAmong(name, names)) > 0 {
@@ -38,9 +38,9 @@ func IsWhole(values Values, name string, names []string) bool {
 	return x.Each(func(Entry) error { return nil }) == nil
 }
 
-// Salvage calls the given function for each entry in the readable pages of the named index, newest
-// run first, and then removes the index. The names argument must list all stored values whose names
-// start with the index's name.
+// Salvage passes each readable entry of the named index to the callback, and then removes the
+// index. It visits the index's sorted runs from newest to oldest. `names` must list every name in
+// `values` that has the index's name as a prefix.
 func Salvage(values Values, name string, names []string, do func(Entry) error) (Loss, error) {
 	x, err := Open(values, name)
 	listed := err == nil && len(x.runs) > 0
@@ -50,8 +50,8 @@ func Salvage(values Values, name string, names []string, do func(Entry) error) (
 	var loss Loss
 	for _, r := range slices.Backward(x.runs) {
 		var last uint64 // Key.High of the last entry read from this run
-		// open is true after an unreadable page, until the next readable page shows where the range
-		// of lost keys ends.
+		// The flag `open` means that the end of the current range of lost keys is not known yet. An
+		// unreadable page sets the flag, and the next readable page clears it.
 		open := false
 		for n := range r.pages() {
 			page, err := values.Get(nil, x.pageName(r, n))

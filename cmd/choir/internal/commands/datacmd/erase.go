@@ -82,9 +82,9 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(o.Unowned)+len(o.Colliding) > 0 {
 		return usererr.WithHint(errors.New(partial), hints[0])
 	}
-	// All tables could be searched by customer id, so the erasure is partial only for a routine
-	// reason, such as rows of guest customers that have no id. Print a warning instead of returning
-	// an error, so that scripts do not fail.
+	// It was possible to search every table by customer id. The erasure is therefore partial only
+	// for a routine reason, such as guest customers' rows that have no id. Print a warning instead
+	// of returning an error, so that scripts do not fail.
 	fmt.Fprintln(t.Err, "warning: "+partial)
 	return nil
 }

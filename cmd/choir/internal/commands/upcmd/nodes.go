@@ -33,8 +33,8 @@ dir: %q
 http: %q
 `
 
-// writeNodeConfig writes a node's configuration file if it does not exist. The by argument is the
-// command to mention in the file's header: "up" or "join".
+// writeNodeConfig writes a node's configuration file if it does not exist. The file's header names
+// the command that wrote it (`by`), which is "up" or "join".
 func writeNodeConfig(path, by, name, dir string) error {
 	if cli.Exists(path) {
 		return nil
@@ -116,8 +116,8 @@ func (d *deployment) startNodes(ctx context.Context) error {
 	return d.checkAnyRunning()
 }
 
-// runNode runs a shop's node. It closes the node as soon as the node stops, because choir node
-// leave waits for the node's directory to be unlocked.
+// runNode runs a shop's node. It closes the node as soon as the node stops, because `choir node
+// leave` waits for the node's directory to be unlocked.
 func (d *deployment) runNode(ctx context.Context, s *shop, n *node.Node) error {
 	err := n.Run(ctx)
 	s.setNode(nil)
@@ -226,8 +226,8 @@ func (d *deployment) loadNodeConfig(ctx context.Context, s *shop) (err error) {
 	return err
 }
 
-// localTokenLifetime is the lifetime of the join tokens for local nodes, which never leave this
-// process.
+// localTokenLifetime is the lifetime of the join tokens for local nodes. These tokens never leave
+// this process.
 const localTokenLifetime = 10 * time.Minute
 
 func (d *deployment) enrol(ctx context.Context, s *shop) error {
