@@ -33,8 +33,8 @@ func (c *Coordinator) runRosterSigning(ctx context.Context) {
 	}
 }
 
-// gatherRoster requests each voter's signature once, and returns the number of valid signatures. It
-// publishes the roster to nodes if a majority has signed.
+// gatherRoster asks each coordinator once to sign the roster, and returns the number of valid
+// signatures. If a majority has signed, it publishes the roster to the nodes.
 func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed int) {
 	r := s.PresentRoster()
 	signatures := map[string][]byte{}

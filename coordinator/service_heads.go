@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// headMaxAge is how long a cached log head may be returned to nodes that ask for the newest
-	// one, even though the audit log has grown.
+	// headMaxAge is how long a cached log head is reused after the audit log has grown. It applies
+	// when a node asks for the newest log head.
 	headMaxAge = time.Minute
 	// maxPrefixes is the maximum number of consistency proofs that a node may request in one call.
-	// It needs one for the log head that it has stored, and one for the log head in a proof that it
-	// has just received.
+	// A node needs two: one for its stored log head, and one for a log head that it has just
+	// received.
 	maxPrefixes = 2
 )
 
@@ -37,7 +37,7 @@ type headsService struct {
 // cachedHead is the last log head that was signed in response to a node's request.
 type cachedHead struct {
 	audit.Head
-	roster uint64    // roster version under which a majority signed the head
+	roster uint64    // version of the roster whose coordinators signed the head
 	tried  time.Time // time of the last attempt to collect signatures
 	err    error     // error from the last attempt to collect signatures, or nil
 }
@@ -48,9 +48,9 @@ func newHeadsService(c *Coordinator) headsService {
 	return s
 }
 
-// Prove returns a log head that a majority of the coordinators has signed. The request lists sizes
-// that the audit log had earlier. For each size up to that of the head, Prove adds a proof that the
-// log has only been appended to since.
+// Prove returns a log head that a majority of the coordinators has signed. The request lists
+// earlier sizes of the audit log. For each size, Prove adds a proof that the signed log extends the
+// log of that size. Sizes larger than the signed log get no proof.
 func (c headsService) Prove(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*choirv1.ProveHeadReply, error) {
@@ -87,10 +87,10 @@ func (c headsService) Prove(
 	return reply, nil
 }
 
-// coveringHead returns a log head that a majority of the coordinators has signed. The head is at
-// least as large as every size in the request, or as large as the local audit log if that is
-// shorter. If signatures for a new head cannot be collected, a cached head is returned, provided
-// that it is large enough.
+// coveringHead returns a log head that a majority of the coordinators has signed. The head covers
+// the largest log size in the request. If this coordinator's audit log is shorter than that, the
+// head covers the whole log. If a new head cannot be signed, a large enough cached head is
+// returned.
 //
 // coveringHead also returns a state whose audit log contains all records up to the head.
 func (c headsService) coveringHead(

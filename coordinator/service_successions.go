@@ -23,9 +23,9 @@ type successionsService struct {
 	*Coordinator
 }
 
-// Succeed records that the calling node has restored another node's rows, and therefore inherits
-// the privacy budget that the other node has spent. It returns that spending, according to the
-// audit log.
+// Succeed records that the calling node has restored another node's rows. The privacy budget that
+// the other node has spent then counts as spent by the caller. The reply states the amount spent,
+// according to the audit log.
 func (c successionsService) Succeed(
 	ctx context.Context, req *choirv1.SucceedRequest,
 ) (*choirv1.SucceedReply, error) {
@@ -81,9 +81,9 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 	// Validate the transfer before proposing it, so that an invalid request adds no entry to the
 	// Raft log.
 	known, err := s.CheckSuccession(r)
-	// Commit the transfer unless it is already recorded. There is one exception: the federation's
-	// protocol may be too old to record transfers. If the rows have spent no budget, nothing is
-	// lost by skipping the commit, so no upgrade is demanded.
+	// Commit the transfer unless it is already recorded. Also skip the commit if the rows have
+	// spent no privacy budget and the federation's protocol is too old to record transfers. This
+	// loses no spending, and avoids requiring an upgrade.
 	if err == nil && !known &&
 		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
 		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{
@@ -96,9 +96,9 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 	return nil
 }
 
-// checkNoOtherSpender handles a node that restores a backup of unknown origin. The rows could have
-// come from any node, so they can be treated as unused only if no other node has spent privacy
-// budget. Otherwise checkNoOtherSpender returns an error.
+// checkNoOtherSpender returns an error if any node other than the caller has spent privacy budget.
+// It is used when the caller restores a backup of unknown origin. Such a backup could come from any
+// node, so its rows count as unused only if this check passes.
 func checkNoOtherSpender(s *state.State, caller string) error {
 	for node := range s.Nodes {
 		if node != caller && s.Ledger.HasPaid(node) {

@@ -3,8 +3,8 @@ package fedavg
 import "math"
 
 // FedBuff is buffered asynchronous aggregation (Nguyen et al. 2022, "Federated Learning with
-// Buffered Asynchronous Aggregation", Algorithm 1): the server waits for K updates and moves the
-// model by their mean. An update that is s steps stale has weight 1/√(1+s) (§5).
+// Buffered Asynchronous Aggregation", Algorithm 1). The server waits for K updates and moves the
+// model by their mean. An update to a model that is s server steps old has weight 1/√(1+s) (§5).
 type FedBuff struct {
 	Rate float64 // server learning rate, η_g in the paper
 	K    int     // number of updates per server step
@@ -25,7 +25,8 @@ func (f FedBuff) Buffer() int { return f.K }
 // Discount implements Asynchronous.
 func (FedBuff) Discount(stale int) float64 { return 1 / math.Sqrt(float64(1+stale)) }
 
-// Arrive implements Asynchronous. As in the paper, it divides the discounted sum by K.
+// Arrive implements Asynchronous. It weights each update by its staleness, and divides the sum by
+// the number of updates (K), as in the paper.
 func (f FedBuff) Arrive(a *Arrival) error {
 	a.Move(f.Rate*a.Discount, a.Delta)
 	return nil

@@ -66,8 +66,9 @@ func (s LocalSettings) WithDefaults() LocalSettings {
 	return s
 }
 
-// WithDefaultsFor fills in the architecture's default optimiser and learning rate. It returns s
-// unchanged if s names another optimiser, or if the strategy needs plain SGD on the nodes.
+// WithDefaultsFor fills in the architecture's default optimiser and learning rate. It changes
+// nothing if s sets a learning rate or a different optimiser. It also leaves the optimiser unset if
+// the strategy needs plain SGD on the nodes.
 func (s LocalSettings) WithDefaultsFor(a model.Architecture, strategy string) LocalSettings {
 	kind, rate := a.UsualOptimiser()
 	plain := slices.Contains([]string{"fedsgd", "fednova", "scaffold"}, strategy)
@@ -93,7 +94,7 @@ func (s LocalSettings) check() error {
 }
 
 // Algorithm validates the settings and builds the algorithm for the given input shape and number of
-// outputs. For models that read ids, the ids argument gives the numbers of distinct ids (see
+// outputs. If the model reads id columns, `ids` gives the number of distinct values in each (see
 // model.Named). Errors refer to settings by their YAML keys.
 func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, error) {
 	spec, err := s.Head.Spec(s.Architecture, input, outputs, ids...)

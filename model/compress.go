@@ -9,9 +9,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Distilling returns the same network with a loss that accepts soft targets (see Soften). The
-// softmax loss becomes soft-labels; logistic and squared already accept soft targets. Parameters
-// and outputs are unchanged.
+// Distilling returns the same network with a loss that accepts soft targets (see [Network.Soften]).
+// It replaces the "softmax" loss with "soft-labels". The "logistic" and "squared" losses already
+// accept soft targets. Parameters and outputs are unchanged.
 func (n *Network) Distilling() (*Network, error) {
 	spec := n.Spec()
 	switch spec.Loss {

@@ -32,7 +32,7 @@ func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 }
 
 // handleRefusal records a rejected file in the table's import log. An import command sends this
-// request when it rejects a file itself, so that the node never receives the file.
+// request if it has rejected the file before passing it to the node.
 func (n *Node) handleRefusal(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {

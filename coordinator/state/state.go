@@ -81,7 +81,8 @@ type State struct {
 	Revoked map[string]bool `json:",omitempty"`
 
 	Deleted map[string]bool `json:",omitempty"` // names of deleted jobs; they cannot be reused
-	// Protocol is the protocol version in force, where 0 means version 1. Use Speaks to read it.
+	// Protocol is the federation's current protocol version, where 0 means version 1. Read it with
+	// the method State.Speaks.
 	Protocol uint32 `json:",omitempty"`
 
 	// Roots holds the federation's former root certificates, oldest first.
@@ -98,8 +99,8 @@ type State struct {
 	Day    int64        `json:",omitempty"` // last date in the audit log, in days since 1970
 
 	Orders audit.Orders `json:",omitempty"`
-	// Named is true once the audit log has recorded the person behind an action. From then on,
-	// every action by a person must be recorded with that person's name.
+	// Named becomes true when the audit log first records which person performed an action. From
+	// then on, every action by a person must be recorded with that person's name.
 	Named bool `json:",omitempty"`
 
 	// Weights maps the hex digest of a model file to the digest of the weights in it. It covers the
@@ -109,8 +110,9 @@ type State struct {
 	// Backers maps each model's name to the nodes that have evaluated its releases.
 	Backers map[string]Backers `json:",omitempty"`
 
-	// Tables records which nodes have sent unmasked reports on each table, and which fixed sets
-	// exist for it. The key is Job.Table.
+	// Tables is keyed by Job.Table. For each table, it records the nodes that have reported results
+	// without secure aggregation, and the fixed sets of nodes whose results are always summed
+	// together.
 	Tables map[string]TableReports `json:",omitempty"`
 }
 
@@ -202,8 +204,8 @@ type Release struct {
 
 	// Personalise is true if each node should adapt this release to its own rows.
 	Personalise bool `json:",omitempty"`
-	// WasPlain is set when the job that made the release is deleted. It is true if that job was
-	// neither masked nor private. It is recorded from protocol version 4 on.
+	// WasPlain is true if the release came from a job that was neither masked nor private. It is
+	// filled in only when that job is deleted, and only from protocol version 4 on.
 	WasPlain bool `json:",omitempty"`
 	// WasPrivate is set when the job that made the release is deleted. It is true if the model was
 	// trained entirely with differential privacy (see State.IsPrivate). It is recorded from

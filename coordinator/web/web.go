@@ -76,7 +76,7 @@ type Cluster struct {
 // Replica is the status of one coordinator, as seen by the coordinator that serves the page.
 type Replica struct {
 	State   string  // "alive", "joining" or "unreachable"
-	Load    float64 // number of node updates that it is processing
+	Load    float64 // number of node updates that the coordinator is processing
 	Applied uint64  // Raft index of the last applied command; 0 if unknown
 }
 
@@ -118,8 +118,8 @@ type console struct {
 	icon   []byte
 }
 
-// New returns the console's HTTP handler. The self argument is the name of the coordinator that
-// serves the console.
+// New returns the console's HTTP handler. `self` is the name of the coordinator that serves the
+// console.
 func New(self string, source Source, log *slog.Logger) http.Handler {
 	c := &console{self: self, source: source, log: log, pages: map[string]*template.Template{},
 		icon: file("icon.svg")}

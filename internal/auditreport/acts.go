@@ -5,9 +5,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// actState is the part of the builder that tracks who did what while it reads the audit log. An act
-// is an action by a person, such as submitting a job. actState also tracks each job's current
-// terms.
+// actState tracks who did what while the report builder reads the audit log. It also tracks each
+// job's current terms. An "act" is an action by a person, such as submitting a job.
 type actState struct {
 	terms oversight.Jobs
 	// remainingActs holds the actions by people that come later in the log than the current record.
@@ -15,8 +14,8 @@ type actState struct {
 	// act is the person's action that produced the current record. It is zero if the record did not
 	// result from one.
 	act oversight.Act
-	// rollback is true if the last record read was a rollback. The next record is then the
-	// resulting release, and is attributed to the same person's action.
+	// rollback is true if the last record read was a rollback. The next record is then the release
+	// that the rollback created, so the same person is responsible for both.
 	rollback bool
 }
 

@@ -41,7 +41,8 @@ type Report struct {
 	To      string `json:"to,omitempty"`
 
 	AsOf string `json:"as_of,omitempty"` // the log's last day
-	// AsOfBasis names the evidence for the date in AsOf. If set, its value is SignersClaim.
+	// AsOfBasis says who vouches for the date in the AsOf field. It is either empty or the constant
+	// SignersClaim.
 	AsOfBasis string `json:"as_of_basis,omitempty"`
 
 	Summary []Finding `json:"summary"`
@@ -115,8 +116,8 @@ type Job struct {
 	currentTerms *EarlierTerms
 	update       pendingUpdate
 
-	// unmasked is true if a round in the reporting period ran without secure aggregation.
-	// unapproved is true if one ran without an officer's approval.
+	// These flags are true if some round in the reporting period ran without secure aggregation
+	// (`unmasked`) or without an officer's approval (`unapproved`).
 	unmasked, unapproved bool
 }
 
@@ -135,8 +136,8 @@ type SharedNoise struct {
 	// Epsilon is the limit that still holds for a node if none of the other nodes is honest.
 	Epsilon float64 `json:"epsilon"`
 
-	// entry is the privacy cost that a node is charged once in the job, and round is the cost of
-	// each training round. Both assume that the other nodes add their shares of the noise.
+	// `entry` is the one-time privacy cost of joining the job, and `round` is the cost of each
+	// training round. Both assume that the other nodes add their shares of the noise.
 	entry, round dp.Price
 }
 

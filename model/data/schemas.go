@@ -37,9 +37,9 @@ type (
 	// Bounded holds statistics with bounded sensitivity for differential privacy. One row or user
 	// can change them only by a limited amount, which noise can hide.
 	Bounded = schemas.Bounded
-	// BoundedPart describes one group of the sums in [Bounded], the statistics for differential
-	// privacy. It includes the maximum L2 norm of the contribution that one row or user makes to
-	// that group.
+	// BoundedPart describes one part of the column statistics for differential privacy (see
+	// [Bounded]). It includes the part's sensitivity: the maximum L2 norm of one row's or user's
+	// contribution.
 	BoundedPart = schemas.BoundedPart
 	// Holdings records which items each row owner already has, and when they were acquired.
 	Holdings = schemas.Holdings
@@ -84,8 +84,8 @@ const (
 // MaxFeatures is the maximum length of a feature vector. It does not apply to images.
 const MaxFeatures = schemas.MaxFeatures
 
-// StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range
-// and counted in units of 2^-22.
+// StatGrid is the fixed-point scale of column statistics. Each value is scaled to [0, 1] by its
+// column's range, and then stored as a multiple of 2^-22.
 const StatGrid = schemas.StatGrid
 
 // ErrDates is wrapped by errors about dates whose day and month order is ambiguous.
@@ -98,8 +98,8 @@ var ErrNewID = schemas.ErrNewID
 // case, duplicate keys, trailing text, and anything that Validate rejects.
 func ParseSchema(b []byte) (*Schema, error) { return schemas.ParseSchema(b) }
 
-// PartCategories returns the categories required of a column that holds a timestamp component, such
-// as PartHour. It returns nil for an unknown component.
+// PartCategories returns the categories that a column must have to hold the given component of a
+// timestamp, such as PartHour. It returns nil for an unknown component.
 func PartCategories(part string) []string { return schemas.PartCategories(part) }
 
 // Collect computes the sums over rows that standardisation needs, in the layout described at
@@ -107,8 +107,8 @@ func PartCategories(part string) []string { return schemas.PartCategories(part) 
 // results element by element.
 func Collect(s *Schema, rows []Row) []int64 { return schemas.Collect(s, rows) }
 
-// NewStatistics builds statistics from a copy of sums, which must be in Collect's layout. It
-// returns an error if no set of rows could have produced the sums.
+// NewStatistics builds statistics from sums in the layout that [Collect] returns. It copies the
+// sums. It returns an error if no set of rows could have produced them.
 func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
 	return schemas.NewStatistics(s, sums)
 }
@@ -158,13 +158,13 @@ func Zoneless(text string) bool { return schemas.Zoneless(text) }
 // hashed ids.
 const OwnerHashes = schemas.OwnerHashes
 
-// HashOwner hashes an owner's id to a number from 1 to OwnerHashes, as a hashed owner column with
-// the default range does. See [schemas.HashOwner].
+// HashOwner hashes a row owner's id to a number from 1 to [OwnerHashes]. An owner column with
+// hashed ids stores the same number if it has the default range. See [schemas.HashOwner].
 func HashOwner(id string) float64 { return schemas.HashOwner(id) }
 
 type (
-	// Growth is a copy of a schema that is extended with new categories, ids and ranges as values
-	// are read, if the schema has Grow set.
+	// Growth holds a copy of a schema while rows are read. If Schema.Grow is true, it extends the
+	// copy with the new categories, ids and ranges that it encounters.
 	Growth = growth.Growth
 	// Grown reports, per column, what was added to a schema and which values could not be added.
 	Grown = growth.Grown

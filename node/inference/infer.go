@@ -24,9 +24,12 @@ type inferRequest struct {
 	ModelVersion string            `json:"model_version,omitempty"`
 	Inputs       []Tensor          `json:"inputs"`
 	Outputs      []requestedOutput `json:"outputs,omitempty"` // empty means all outputs
-	// Parameters may contain binary_data_output (send outputs as binary data), k (number of items
-	// to recommend), exclude and candidates (which items may be recommended), and answer ("shared"
-	// selects the federated model instead of the personal model).
+	// Parameters is a JSON object with these optional fields:
+	//
+	//   - binary_data_output: whether to send the outputs as binary data
+	//   - k: the number of items to recommend
+	//   - exclude, candidates: which items may be recommended
+	//   - answer: "shared" selects the federated model instead of the personal model
 	Parameters any `json:"parameters,omitempty"`
 
 	// packed holds the decoded values of the inputs that were sent as binary data instead of JSON.
@@ -185,9 +188,9 @@ func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err erro
 	}
 	p.rows, p.count = rows, n
 	p.zoneless = rows != nil && hasZonelessTime(m.model.Schema, in, space)
-	// Parse the inputs again for the columns that only the table has, such as the key. The
-	// prediction does not need those columns, and only later feedback does. An error therefore
-	// becomes a warning.
+	// Parse the inputs again to get the columns that the node's table has but the model lacks, such
+	// as the key column. These columns are needed only for later feedback, not for the prediction,
+	// so an error is reported as a warning.
 	if err := s.readExtended(&p, m, all, in, &warnings, space); err != nil {
 		warnings.AddNote(err.Error() + "; feedback for this prediction will have no key and no " +
 			"customer id")
@@ -229,8 +232,8 @@ type inputs struct {
 	tensors []Tensor
 	// packed holds each tensor's decoded binary data. It is nil if the request has no binary data.
 	packed []schemas.Values
-	// format makes times and categories parse as they do in the node's table. If it is nil, the
-	// model's schema is used unchanged.
+	// format describes how the node's table parses times and categories, so that requests are
+	// parsed in the same way. If it is nil, the model's schema is used unchanged.
 	format *inputFormat
 }
 
@@ -246,9 +249,9 @@ func (in *inputs) values(i int, into *schemas.Values) (err error) {
 }
 
 // features converts a request's inputs to the model's feature matrix x, which has n rows. The
-// inputs are either one tensor per column, or a single tensor named "features" that is already
-// encoded. In the first case, features also returns the parsed rows. The results point into the
-// reusable buffers of the space argument.
+// inputs are either one tensor per column, or a single, already encoded tensor named "features".
+// For per-column tensors, the parsed rows are returned too. The results point into the reusable
+// buffers in `space`.
 func (r *release) features(
 	in inputs, now time.Time, warnings *predictor.Warnings, space *scratch,
 ) (x []float32, rows []schemas.Row, n int, err error) {
@@ -276,9 +279,9 @@ func (r *release) features(
 	return space.x, rows, len(rows), nil
 }
 
-// rows parses a request that has one input tensor per column into rows. The rows point into the
-// reusable buffers of the space argument. A value that the schema does not list causes a warning,
-// or an error if the model is configured to reject unknown values.
+// rows converts a request's input tensors, one per column, to rows. The rows point into the
+// reusable buffers in `space`. A value that the schema does not list causes a warning, or an error
+// if the model is configured to reject unknown values.
 func (r *release) rows(
 	in inputs, warnings *predictor.Warnings, space *scratch,
 ) ([]schemas.Row, error) {

@@ -44,8 +44,8 @@ func (s *Store) Restore(
 	return s.List(), nil
 }
 
-// ledger returns the privacy ledger of the Tables that the store belongs to, or nil if there is no
-// ledger.
+// ledger returns the privacy ledger that this store shares with the node's other tables, or nil if
+// there is none.
 func (s *Store) ledger() Ledger {
 	if s.tables == nil {
 		return nil
@@ -64,7 +64,8 @@ func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal
 }
 
 // BackupSound is like Backup, but omits damaged blocks of rows from the backup. It first reads all
-// rows to find the damage, and calls lacks once for each import that has damaged blocks.
+// rows to find the damage. It calls the `lacks` callback once for each import that has damaged
+// blocks.
 func (t *Tables) BackupSound(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
 ) error {
@@ -77,8 +78,8 @@ func (t *Tables) BackupSound(
 	})
 }
 
-// backup implements Backup and BackupSound. It calls prepare for each table before writing
-// anything.
+// backup implements Backup and BackupSound. Before it writes anything, it calls the `prepare`
+// callback for each table.
 func (t *Tables) backup(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock,
 	prepare func(*recovery.Backup) error,
@@ -142,8 +143,8 @@ func (t *Tables) Restore(
 		b.Latest = wanted[0]
 	}
 	if empty && len(t.tables()) > 1 {
-		// Record which table commands use by default. If this fails, the restore is still complete,
-		// and commands just need an explicit table name.
+		// Restore the choice of default table. If this fails, the restore is still complete, but
+		// commands will need an explicit table name.
 		_ = t.setLatest(b.Latest)
 	}
 	return imports, nil
@@ -167,8 +168,7 @@ func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 
 // restore restores the named tables from the backup. The caller must hold t.mu.
 func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
-	// empty collects the existing tables that have no rows and that the restored tables will
-	// replace.
+	// Collect the existing empty tables that the restored tables will replace.
 	var empty []*slot
 	for _, name := range wanted {
 		switch s := cmp.Or(t.named(name), t.nameless()); {
@@ -203,17 +203,16 @@ func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) 
 	return r.Commit(s.table)
 }
 
-// restoreIntoNew restores the wanted tables into newly created stores. The empty argument lists
-// existing tables that have no rows. Once all tables are restored, the new stores atomically
-// replace those tables.
+// restoreIntoNew restores the tables named in `wanted` into new stores. Once all of them are
+// restored, the new stores atomically replace the existing empty tables listed in `empty`.
 func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.abort()) }()
-	// last is the restore of the backup's last table. That table has the newest copy of the privacy
-	// ledger, which is passed to the node below.
+	// Remember the last table restored. It has the backup's newest copy of the privacy ledger,
+	// which is handed to the node at the end of this function.
 	var last *recovery.Restore
 	err = b.Each(wanted, func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)

@@ -15,8 +15,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// This file defines the records for root rotation, certificate renewal and officer admission. The
-// coordinators' replicated state and the verifier both use its checks.
+// This file defines the audit records for root rotation, certificate renewal and officer admission.
+// It also has the checks for these records, which both the coordinators and the log verifier use.
 
 // RootRotated replaces the current root certificate. The new root certifies every coordinator's
 // keys.
@@ -118,10 +118,10 @@ func CheckRotation(
 	return roots.Present(), nil
 }
 
-// CheckRenewal checks that the root issued the certificates in c for the coordinator's existing
-// keys, and that they are valid at the given time. c.Chain must certify keys.Key. c.Issuer must be
-// a constrained CA certificate for keys.Issuer, with which the coordinator issues other
-// certificates.
+// CheckRenewal verifies a coordinator's renewed certificates. They must be issued by the root, be
+// valid at the given time, and certify the coordinator's existing keys. c.Chain must certify its
+// identity key (keys.Key). c.Issuer must be a constrained CA certificate for its issuing key
+// (keys.Issuer).
 func CheckRenewal(root *x509.Certificate, c Certified, keys Keys, now time.Time) error {
 	id, err := seal.VerifyChain(c.Chain, root, now)
 	if err != nil {
@@ -148,8 +148,8 @@ func CheckRenewal(root *x509.Certificate, c Certified, keys Keys, now time.Time)
 }
 
 // CheckOfficer checks that the root signed the admission of an officer's key. The key must be new.
-// If it replaces another key, that key must currently be valid. The officers argument contains
-// every key ever admitted, mapped to true if the key is still valid.
+// If it replaces an older key, the older key must still be valid. The `officers` map contains every
+// key ever admitted, with the value true if the key is still valid.
 func CheckOfficer(root *x509.Certificate, r *OfficerAdmitted, officers map[[32]byte]bool) error {
 	counts, known := officers[r.Key]
 	switch {
@@ -215,8 +215,8 @@ func (h *history) rotateRoot(r *RootRotated) error {
 	return nil
 }
 
-// retireRoot records that the current root's certificates are no longer valid for people and nodes.
-// It also revokes all join tokens that have uses left.
+// retireRoot invalidates the certificates that the current root issued to people and nodes. It also
+// revokes all join tokens that can still be used.
 func (h *history) retireRoot() {
 	h.roots[len(h.roots)-1].Retired = true
 	for _, t := range h.tokens {

@@ -43,7 +43,7 @@ func PLD(delta float64, events ...Event) (float64, error) {
 		c := composition{delta: delta - cut, steps: steps}
 		for _, e := range events {
 			// Without sampling, adding a row or user gives the same loss distribution as removing
-			// one, so the case of removal is used for both.
+			// one. Such events therefore always use the distribution for removal.
 			c.pairs = append(c.pairs, newPair(e, adding && e.Rate < 1, cut/steps))
 		}
 		epsilon = c.epsilon(epsilon, limit)
@@ -51,8 +51,8 @@ func PLD(delta float64, events ...Event) (float64, error) {
 	return epsilon, nil
 }
 
-// merge combines events with equal parameters, and replaces all events without sampling by one
-// equivalent step.
+// merge combines events that have equal parameters. It also combines all unsampled events (rate 1)
+// into a single step with the same privacy loss.
 func merge(events []Event) (merged []Event) {
 	var precision float64
 	for _, e := range events {
@@ -170,21 +170,21 @@ func (c *composition) bestTilt(singles []lossDistribution) (tilt, epsilon float6
 	return math.Exp(best), epsilon
 }
 
-// grid returns the grid spacing for the privacy loss distribution of the given number of steps. The
-// spacing keeps the total error in epsilon near gridError.
+// grid returns the grid spacing for a privacy loss distribution that covers the given number of
+// steps. The spacing keeps the total error in epsilon near gridError.
 //
-// Rounding to a spacing h adds a variance of about h²/6 each time the distribution is used, and a
-// variance v adds v(1+tilt)/2 to epsilon. Distributions are composed by repeatedly doubling the
-// number of steps, and each doubling is allowed an equal share of gridError.
+// Each use of a distribution with spacing h adds a rounding variance of about h²/6. A variance v
+// increases epsilon by v(1+c.tilt)/2. Distributions are composed by repeatedly doubling the number
+// of steps, and gridError is divided equally among the doublings.
 func (c *composition) grid(steps float64) float64 {
 	shares := math.Log2(c.steps) + float64(len(c.pairs))
 	last := min(math.Sqrt(12*gridError/(shares*(1+c.tilt))), .05/c.tilt)
 	return math.Ldexp(1, math.Ilogb(last*math.Sqrt(steps/c.steps)))
 }
 
-// points returns the maximum number of grid points for the privacy loss distribution of the given
-// number of steps. A distribution of few steps occurs many times in the total composition, and adds
-// its rounding error each time. Such a distribution therefore gets more points.
+// points returns the maximum number of grid points for a privacy loss distribution that covers the
+// given number of steps. The fewer steps a distribution covers, the more often the composition uses
+// it. Each use adds rounding error, so such distributions get more points.
 func (c *composition) points(steps float64) int {
 	switch uses := c.steps / steps; {
 	case uses > 1<<17:

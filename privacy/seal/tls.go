@@ -11,13 +11,13 @@ import (
 )
 
 // ServerTLS returns the TLS configuration for a coordinator's listener. A client certificate is
-// optional, because enrolling nodes have none. If a client presents a certificate, it must be valid
-// and pass the check callback, which must reject revoked certificates. The server sends all of the
-// federation's root certificates after its own, for clients that have only a root's fingerprint or
-// an earlier root.
+// optional, because enrolling nodes have none. If a client presents one, it must be valid, and the
+// `check` callback must accept it. The server sends all of the federation's root certificates after
+// its own certificate. They are for clients that know only a root's fingerprint or an earlier root.
 //
-// The now and check callbacks are called at each handshake. The check callback must not be nil. It
-// runs before the client has proved possession of its key, so it must have no side effects.
+// The `now` and `check` callbacks are called at each handshake. `check` must not be nil, and must
+// reject revoked certificates. It runs before the client has proved possession of its key, so it
+// must have no side effects.
 func ServerTLS(
 	cred *Credential, roots Lineage, now func() time.Time, protos []string, check func(Identity) error,
 ) *tls.Config {
@@ -46,8 +46,8 @@ func ServerTLS(
 
 // ClientTLS returns the TLS configuration for connecting to a coordinator. If cred is not nil, it
 // is used as the client certificate. The handshake succeeds only if the server is a coordinator of
-// the federation. The optional want callback receives the coordinator's identity, and can reject it
-// by returning an error.
+// the federation. The optional callback `want` receives the coordinator's identity, and can reject
+// it by returning an error.
 func ClientTLS(
 	cred *Credential, root *x509.Certificate, now func() time.Time, proto string,
 	want func(Identity) error,
@@ -106,10 +106,9 @@ func verifyServer(
 	return nil
 }
 
-// PinnedTLS returns the TLS configuration for enrolment. At that point the client has no
-// certificate, and has only the fingerprint of a current or earlier root certificate. If the learn
-// callback is not nil, it receives that root certificate and all newer roots that the server proves
-// to have replaced it.
+// PinnedTLS returns the TLS configuration for enrolment. An enrolling client has no certificate. It
+// knows only the fingerprint of a current or earlier root certificate. The optional callback
+// `learn` receives that root certificate and its verified successors.
 func PinnedTLS(
 	fingerprint string, now func() time.Time, proto string, learn func(Lineage),
 ) *tls.Config {

@@ -13,13 +13,13 @@ import (
 // Config holds a node's settings for one attempt at a round.
 type Config struct {
 	Key ed25519.PrivateKey // the node's long-term identity key
-	// Work is a hash of everything that the node's input depends on, except the node's own rows:
-	// federation, job, round, attempt and model. The node must compute the hash itself. Nodes with
-	// different values of Work reject each other.
+	// Work is a hash of the federation, job, round, attempt and model. Apart from the node's own
+	// rows, these are all that its input depends on. The node must compute the hash itself. Nodes
+	// with different hashes reject each other.
 	Work [32]byte
 	// Ahead is true if the node exchanges its keys and secret shares before it has received the
-	// task. The Work field then identifies only the attempt, and Node.Adopt supplies the digest of
-	// the task later.
+	// task. Config.Work then identifies only the attempt, and the task's digest is passed to
+	// Node.Adopt later.
 	Ahead     bool
 	Weight    uint64 // the node's aggregation weight, at most 2^62; not secret
 	Evaluated bool   // whether the node has validation rows; not secret
@@ -72,14 +72,15 @@ type Node struct {
 	keys, shares []byte // cached results of Keys and Share
 	group        *Group
 	self         int
-	// boxes is the hash of the message passed to Open. A repeated call must pass the same message.
+	// boxes is the hash of the encrypted shares that were passed to Node.Open. A repeated call must
+	// pass the same shares.
 	boxes    [32]byte
 	sharers  Set
 	view     *View
 	prepared *Prepared
 
 	// The fields below are secret. Each is erased after its last use.
-	seeds    []scalar // the two seeds of the node's masks, at ownSeed and pairSeed
+	seeds    []scalar // the node's two mask seeds, indexed by ownSeed and pairSeed
 	channel  *ecdh.PrivateKey
 	mask     *ecdh.PrivateKey
 	channels [MaxGroup][]byte     // shared secrets for encrypting shares, by peer
@@ -198,9 +199,9 @@ func sharedSecrets(
 	return nil
 }
 
-// deal splits both seeds of the node's masks into one secret share per group member, and stores the
-// node's own shares. It returns the data to send, which holds the hashes and the ciphertext of each
-// member's shares.
+// deal splits each of the node's two mask seeds into secret shares, one per group member. It stores
+// the node's own shares. It returns the data to send: for each member, the encrypted shares and
+// their hashes.
 func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	t := g.Threshold()
 	coefficients, err := randomScalars(n.rand, 2*t)
@@ -224,9 +225,9 @@ func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	return entries, nil
 }
 
-// Open checks the set of sharers and decrypts the shares that they sent to this node. The boxes
-// argument is the message from Group.Boxes. If a sharer's encrypted shares are invalid, the error
-// is a *Fault that identifies that sharer.
+// Open checks the set of sharers and decrypts the secret shares that they sent to this node. Its
+// argument is the message returned by Group.Boxes. If a sharer's encrypted shares are invalid, the
+// error is a *Fault that identifies that sharer.
 func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 	hash := digest("boxes", boxes)
 	switch {

@@ -22,8 +22,8 @@ func (f *Federation) Addresses() []string {
 	return out
 }
 
-// Credential issues a credential for a person, signed by the root. For an officer, it also admits
-// the key to the federation.
+// Credential issues a credential for a person, signed by the root. If the person is a privacy
+// officer, it also registers the officer's key with the federation.
 func (f *Federation) Credential(role seal.Role, name string) (*seal.Credential, error) {
 	c, err := f.issueKey(role, name)
 	if err != nil || role != seal.RoleOfficer {

@@ -12,10 +12,12 @@ const (
 	minAutoExamples = 50  // minimum average number of examples per node
 )
 
-// For returns the settings with the kind "auto" replaced by a kind that suits the examples. If the
-// examples have owners, it partitions by owner. Otherwise, it uses label skew if there are classes
-// and enough examples. In all other cases, it partitions uniformly at random. Settings of any other
-// kind are returned unchanged.
+// For resolves the partition kind "auto" to a kind that suits the examples. Settings of any other
+// kind are returned unchanged. It chooses the first of these that applies:
+//
+//   - by owner, if the examples have owners;
+//   - label skew, if there are classes and enough examples;
+//   - uniformly at random.
 func (s Settings) For(x Examples) Settings {
 	if s != (Settings{Kind: autoKind, Nodes: s.Nodes}) {
 		return s
@@ -38,8 +40,8 @@ func (s Settings) For(x Examples) Settings {
 	return s
 }
 
-// auto is the Partitioner for the kind "auto". It is used if the caller has not replaced that kind
-// by calling Settings.For, and it makes the same choice once it receives the examples.
+// auto is the Partitioner for the kind "auto". When it receives the examples, it calls Settings.For
+// to choose the actual kind of partition.
 type auto struct{}
 
 // Nodes implements Sized.

@@ -26,8 +26,8 @@ type cachedAssessment struct {
 // NewAssessments returns an empty cache.
 func NewAssessments() *Assessments { return &Assessments{seed: maphash.MakeSeed()} }
 
-// of returns the result of livequality.Assess, from the cache if the inputs have not changed.
-// Callers share the result and must not modify it.
+// of returns the assessment of a model's live metrics (see livequality.Assess). It reuses the
+// cached result if the inputs have not changed. Callers share the result and must not modify it.
 func (c *Assessments) of(
 	model string, metric *choirv1.Figure, promised bool, today uint32,
 	nodes []livequality.NodeReport,

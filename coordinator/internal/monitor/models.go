@@ -26,7 +26,8 @@ type modelView struct {
 	// job that produced the last release. It may be nil.
 	job    *state.Job
 	series []livequality.NodeReport
-	// unreported counts the nodes that should serve the model but report no metrics, by reason.
+	// unreported counts the nodes that should serve the model but report no metrics. It has one
+	// count for each reason.
 	unreported   reasonCounts
 	degradations []livequality.Degradation
 }
@@ -246,7 +247,8 @@ func (a *assessor) addDegradation(v *modelView, degradation livequality.Degradat
 	a.add(c, degradation.Nodes...)
 }
 
-// retrainHint returns advice on how to get a job's model trained on the newest rows. j may be nil.
+// retrainHint returns advice on how to retrain a job's model on the newest rows. The job may be
+// nil.
 func retrainHint(j *state.Job) string {
 	switch {
 	case j.Ended() || j.MustSpec().EveryMs == 0:
@@ -270,8 +272,8 @@ func (a *assessor) rollbackTarget(r state.Release) (state.Release, bool) {
 	return state.Release{}, false
 }
 
-// firstAfter returns the first published release that is newer than the given version and satisfies
-// the fits predicate. If there is none, the result has version 0.
+// firstAfter returns the first published release after the given version for which fits(release) is
+// true. If there is none, the result has version 0.
 func (a *assessor) firstAfter(
 	model string, version uint64, fits func(state.Release) bool,
 ) state.Release {

@@ -21,13 +21,13 @@ const (
 	// preparingWait is how long a job waits for nodes that are still fetching its text encoder or
 	// encoding their texts. After that, rounds open without them.
 	preparingWait = 10 * time.Minute
-	// A job waits for nodes to prepare its text encoder only while at least 1/preparingShare of its
-	// nodes are doing so. This prevents a few new nodes from stalling a large fleet.
+	// preparingShare prevents a few new nodes from stalling a large fleet. A job waits for nodes
+	// that are preparing its text encoder only if they are at least 1/preparingShare of its nodes.
 	preparingShare = 10
 )
 
-// preparations records, for each job, since when nodes have been fetching the job's text encoder or
-// encoding their texts. The zero value is ready to use.
+// preparations records when each job's nodes started to fetch its text encoder and encode their
+// texts. The zero value is ready to use.
 type preparations struct {
 	mu    sync.Mutex // guards since
 	since map[string]time.Time

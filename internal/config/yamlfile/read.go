@@ -50,8 +50,8 @@ func (w decoder) decode(b []byte, into any) error {
 	return w.value("", doc.Content[0], reflect.ValueOf(into).Elem())
 }
 
-// checkUTF8 rejects text that is not UTF-8. It also accepts UTF-16 with a byte order mark, which
-// the parser supports.
+// checkUTF8 returns an error unless the text is UTF-8, or UTF-16 with a byte order mark. The YAML
+// parser supports both.
 func checkUTF8(path string, b []byte) error {
 	if utf8.Valid(b) || bytes.HasPrefix(b, []byte{0xff, 0xfe}) ||
 		bytes.HasPrefix(b, []byte{0xfe, 0xff}) {
@@ -122,8 +122,8 @@ func (w decoder) value(key string, n *yaml.Node, v reflect.Value) error {
 	return w.scalar(key, n, v)
 }
 
-// anyScalar decodes a scalar into an interface as a string, a float64 or a bool, as encoding/json
-// would.
+// anyScalar decodes a YAML scalar into a value of type `any`. Like encoding/json, it produces a
+// string, a float64 or a bool.
 func (w decoder) anyScalar(key string, n *yaml.Node, v reflect.Value) error {
 	zero, ok := map[string]any{"!!str": "", "!!int": 0.0, "!!float": 0.0, "!!bool": false}[n.Tag]
 	if !ok || n.Kind != yaml.ScalarNode {
@@ -168,9 +168,9 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 	return nil
 }
 
-// checkZero rejects an explicit 0 for a setting in which 0 means "use the default": a user who
-// writes momentum: 0 does not expect 0.9. It likewise rejects a section whose values are all zero.
-// zeroDefault is the setting's default, or empty if 0 is taken literally.
+// checkZero rejects an explicit 0 for a setting in which 0 means "use the default". For example, a
+// user who writes "momentum: 0" does not expect to get 0.9. A section whose values are all zero is
+// rejected too. zeroDefault is the setting's default, or empty if 0 really means zero.
 func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefault string) error {
 	if zeroDefault == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
 		return nil

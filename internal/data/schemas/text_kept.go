@@ -11,10 +11,10 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// A text column with Keep or an Encoder stores the text itself, in the layout defined by package
-// textvalue. With an Encoder, its features are the text's embedding vector. This package does not
-// run encoders: the caller must replace texts with their embeddings before converting rows to
-// features.
+// A text column stores the text itself if Column.Keep or Column.Encoder is set. Package textvalue
+// defines the layout. If the column has an encoder, its features are the text's embedding vector.
+// This package does not run encoders: the caller must replace texts with their embeddings before
+// converting rows to features.
 
 // vectorGain is the L2 norm to which an embedding is scaled in a row's features. The embedding then
 // has the same total variance as sixteen standardised numeric columns, so one learning rate suits
@@ -32,14 +32,15 @@ func (c *Column) hashesText() bool { return c.Kind == Text && c.Encoder == "" }
 // an encoder.
 func (c *Column) keepsForTrainer() bool { return c.Keep && c.hashesText() }
 
-// passesText reports whether the schema's kind of inputs passes the column's text itself to the
-// model.
+// passesText reports whether the model receives the column's original text rather than its hashed
+// n-grams. This depends on the schema's input encoding.
 func (s *Schema) passesText(c *Column) bool { return s.view.texts && c.keepsForTrainer() }
 
 // holdsIDs reports whether the column's features are ids, which need an embedding table.
 func (c *Column) holdsIDs() bool { return c.Kind == ID || c.Kind == Sequence || c.hashesText() }
 
-// completeKept sets the default n-gram settings for a text column that specifies only Keep.
+// completeKept fills in the default n-gram settings of a text column that sets Column.Keep but has
+// no encoder and no n-gram settings.
 func (c *Column) completeKept() {
 	if c.Keep && c.hashesText() && c.Length == 0 && c.tokeniser() == (Tokeniser{}) {
 		c.Length, c.Buckets, c.Words, c.Characters = 64, 20_000, 2, 4
@@ -62,7 +63,8 @@ func (c *Column) validateEncoder() error {
 	return nil
 }
 
-// keep packs a non-empty text into the slice. It returns an error if the text is not valid UTF-8.
+// keep stores a non-empty text in `into`, packed as float64 values. It returns an error if the text
+// is not valid UTF-8.
 func (c *Column) keep(text string, into []float64) error {
 	if !utf8.ValidString(text) {
 		return errors.New("the text is not valid UTF-8")
@@ -112,8 +114,8 @@ func (cs *columnStats) keptFeatures(c *Column, rows []Row, from int, x []float32
 	}
 }
 
-// textFeatures writes the bytes of each row's text to x, packed as features, for a model that reads
-// the text itself. A row that stores only hashed n-grams gets NaN.
+// textFeatures writes the bytes of each row's text to the feature matrix x. It is used for models
+// that read the original text. If a row stores only hashed n-grams, it writes NaN instead.
 func textFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		switch textvalue.FormOf(row[from:]) {
@@ -136,9 +138,9 @@ func drawVector(rng *rand.Rand, x []float32) {
 	}
 }
 
-// convertText converts the values of another text column and writes them to into, which must be
-// zeroed. It returns false for n-grams hashed with different settings, and for an embedding from a
-// different encoder.
+// convertText converts a text from the format of column `from` to the format of column c. It writes
+// the result to `into`, which must be zeroed. It returns false if conversion is impossible: the
+// n-grams were hashed with different settings, or the embedding comes from a different encoder.
 func (c *Column) convertText(from *Column, values, into []float64) bool {
 	switch form := textvalue.FormOf(values); {
 	case form == textvalue.Missing:
@@ -154,9 +156,9 @@ func (c *Column) convertText(from *Column, values, into []float64) bool {
 	return true
 }
 
-// readsHashesOf reports whether column c can use the hashed n-grams that the other column has
-// stored. Both columns must have the same n-gram settings. A column with an encoder can hold
-// n-grams in a table, but not in a job. Only a job's column has the encoder's Digest set.
+// readsHashesOf reports whether column c can use the hashed n-grams stored by column `from`. Both
+// columns must have the same n-gram settings. In addition, c must not be a job's column with a text
+// encoder (c.Digest is set), because such a column needs the original text.
 func (c *Column) readsHashesOf(from *Column) bool {
 	return c.Digest == "" && c.tokeniser() == from.tokeniser()
 }

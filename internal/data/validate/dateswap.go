@@ -7,23 +7,23 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// DateSwap detects a file in which day and month are probably swapped. In such a file, every date
-// is valid in either order. With the order saved from earlier imports, the dates are weeks away
-// from the table's newest rows. With the opposite order, they are only days away.
+// DateSwap detects a file whose dates were probably read with day and month swapped. It looks for
+// this pattern: the dates as read are weeks away from the table's newest row, but swapping day and
+// month would bring them all within days of it.
 type DateSwap struct {
 	Newest time.Time // time of the table's newest row; may be zero
-	Daily  bool      // the table is known to have more than one date per month
+	Daily  bool      // true if the table is known to have several distinct dates in one month
 
-	// last is the start of the previous date's text. It is used to skip repeated dates.
+	// last holds the first characters of the previous date, so that a repeated date can be skipped.
 	last string
-	// far is true if some date is weeks from Newest, but only days from it with day and month
-	// swapped.
+	// far is true if some date suggests a swap. Such a date is weeks away from the table's newest
+	// row, but would be only days away with day and month swapped.
 	far      bool
 	ruledOut bool // ruledOut is true if some date shows that day and month are not swapped.
 }
 
-// Add records one date of the file. The second argument is the order of day and month that was
-// saved from earlier imports and was used to parse the date.
+// Add checks one date of the file. `typical` is the day and month order with which the date was
+// parsed. That order was saved from earlier imports.
 func (s *DateSwap) Add(text, typical string) {
 	const day, weeks, days = 24 * time.Hour, 20, 7
 	start, newest := text[:min(len(text), len(time.DateOnly))], s.Newest

@@ -21,8 +21,8 @@ const (
 	headerName     = "choir.header"
 )
 
-// Attach returns a safetensors file that contains original and the named attachments. If there are
-// no attachments, it returns original.
+// Attach returns a safetensors file that contains the original file and the named attachments. If
+// there are no attachments, it returns the original file unchanged.
 func Attach(original []byte, attachments map[string][]byte) ([]byte, error) {
 	if len(attachments) == 0 {
 		return original, nil
@@ -48,8 +48,8 @@ func attachedParts(original []byte, attachments map[string][]byte) ([][]byte, er
 		add(paddingPrefix+name, make([]byte, 8-len(attachments[name])%8))
 	}
 	add(headerName, original[:len(original)-len(f.Body)])
-	// Sort by position in the file. Each Body is a slice of the file, so a larger capacity means an
-	// earlier position.
+	// Sort the tensors by their position in the file. Each tensor's Body is a subslice of the
+	// file's bytes, so a larger cap(Body) means an earlier position.
 	slices.SortStableFunc(f.Tensors, func(a, b Tensor) int { return cap(b.Body) - cap(a.Body) })
 	return Parts(f.Metadata, append(all, f.Tensors...))
 }

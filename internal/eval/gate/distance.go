@@ -30,8 +30,8 @@ type Recorder struct {
 	task.Predictor
 	width    int
 	rowsLeft int // number of rows that can still be stored
-	// numeric holds the statistics that convert outputs to label values. It is nil unless the label
-	// is a number.
+	// numeric holds the column statistics needed to convert a regression model's outputs to label
+	// values. It is nil for other models.
 	numeric     *schemas.Statistics
 	predictions []float32
 }
@@ -135,9 +135,9 @@ func (d Distance) Unexplained() float64 {
 // minRows is the minimum number of rows for a meaningful estimate of the predictions' variance.
 const minRows = 10
 
-// Millionths returns the result of Unexplained in millionths, as Violation expects it. A result of
-// 0 means that there are too few rows to measure the distance, so a measured distance is always at
-// least 1.
+// Millionths returns d.Unexplained() in millionths, the unit that the Violation function expects.
+// It returns 0 if there are too few rows to measure the distance. Otherwise the result is at least
+// 1.
 func (d Distance) Millionths() uint32 {
 	if d.rows < minRows {
 		return 0

@@ -21,7 +21,7 @@ type Family interface {
 	Init(params []float32, seed uint64)
 	// Tally returns the procedure for a training round that sums the nodes' statistics, such as
 	// tree histograms. It returns nil if the round uses gradient descent instead. Rounds are
-	// numbered from 1. period is the number of rounds in each run of a recurring job, and 0 for
+	// numbered from 1. `period` is the number of rounds in each run of a recurring job, and 0 for
 	// other jobs.
 	Tally(round, period uint64) Tally
 	// Predictor returns a predictor that retains params and does not modify them.
@@ -39,7 +39,7 @@ type Growing interface {
 // Coarsening is implemented by model families that can also be trained with smaller, less detailed
 // updates, such as coarse histograms for trees.
 type Coarsening interface {
-	// Coarse returns the version of the family that trains with the smaller, less detailed updates.
+	// Coarse returns a version of the model family whose updates are smaller and less detailed.
 	Coarse() Family
 }
 
@@ -59,8 +59,9 @@ type Tally interface {
 	// but must not have been used with other examples. The cache only saves time and never changes
 	// the result.
 	Contribute(params, x, y []float32, cache *Cache) ([]int32, error)
-	// ContributeFrom is like Contribute but reads the examples from a source. cache may be nil or
-	// may have been used for other examples. The cache does not grow beyond CacheBytes(from).
+	// ContributeFrom is like Contribute but streams the examples from a Source. The cache may be
+	// nil. Unlike in Contribute, it may have been used with other examples. Its size is limited to
+	// CacheBytes(from).
 	ContributeFrom(params []float32, from Source, cache *Cache) ([]int32, error)
 	// Advance computes the next model from the sum of the nodes' vectors, and writes it to params.
 	// The result must be bit-identical on every processor. Advance must tolerate any sum, because
@@ -68,7 +69,7 @@ type Tally interface {
 	Advance(params []float32, sum []int64)
 }
 
-// RoundInRun returns the 1-based position of a training round within its run. began is the number
+// RoundInRun returns the 1-based position of a training round within its run. `began` is the number
 // of the last round before the run.
 func RoundInRun(round, began uint64) uint64 {
 	if round > began {
@@ -77,31 +78,30 @@ func RoundInRun(round, began uint64) uint64 {
 	return round
 }
 
-// Recounts reports whether a training round is the first round of a run. In that round, some model
-// families have the nodes send counts instead of gradients. period is the number of rounds per run,
+// Recounts reports whether a training round is the first round of a run. For some model families,
+// nodes send counts instead of gradients in that round. `period` is the number of rounds per run,
 // or 0 for a job that does not recur.
 func Recounts(round, period uint64) bool {
 	return round == 1 || period > 0 && round > 0 && (round-1)%period == 0
 }
 
-// Bounded is implemented by a Tally whose vector elements have a smaller range than the general
-// limit of ±2^23. Secure aggregation sends every element with enough bits for its range, so a
-// smaller range makes masked updates smaller.
+// Bounded is an optional interface of a Tally. It declares a narrower range for the elements of a
+// node's vector than the general limit of ±2^23. Secure aggregation can then send each element with
+// fewer bits.
 type Bounded interface {
 	// Bounds returns the possible range of every element in a vector that was computed from at most
-	// the given number of examples. That number may be up to 2^40. It affects only the Min and Max
-	// fields of the result.
+	// the given number of examples (up to 2^40). Only Span.Min and Span.Max depend on that number.
 	Bounds(examples int64) []Span
 	// Examples returns the number of examples that a node's vector was computed from, or 0 if the
 	// vector does not contain that information.
 	Examples(vector []int32) int64
 }
 
-// Span describes a sequence of numbers in a vector. There are Len numbers, each between Min and
-// Max, at the indexes At, At+Stride, and so on. Min is at most 0.
+// Span describes Len evenly spaced numbers in a vector. They are at the indexes At, At+Stride, and
+// so on. Each lies between Min and Max, and Min is at most 0.
 //
-// If High is not 0, each number occupies two elements. The element at its index i holds the low 16
-// bits as a signed value, and the element at i+High holds the remaining high bits.
+// If the High field is not 0, each number is split across two elements. For the number at index i,
+// element i holds the low 16 bits as a signed value, and element i+High holds the remaining bits.
 type Span struct {
 	At, Len, Stride, High int
 	Min, Max              int64
@@ -121,8 +121,8 @@ type Source interface {
 	Read(x, y []float32) error
 }
 
-// CacheBytes returns the maximum size in bytes of a Cache for the examples in s. If s has a Room
-// method, that method provides the limit. Otherwise there is effectively no limit.
+// CacheBytes returns the maximum size in bytes of a Cache for the examples in s. The limit is
+// s.Room() if s has that method. Otherwise there is effectively no limit.
 func CacheBytes(s Source) int64 {
 	if s, ok := s.(interface{ Room() int64 }); ok {
 		return s.Room()
@@ -130,9 +130,9 @@ func CacheBytes(s Source) int64 {
 	return 1 << 62
 }
 
-// EachChunk reads a source in its stored order and passes the examples to the callback in chunks.
-// The rows argument is the maximum number of examples in a chunk, and width is the number of values
-// in an example. Each example also has one target. The callback must not retain x or y.
+// EachChunk reads a source in its stored order and passes the examples to the callback in chunks. A
+// chunk has at most `rows` examples. Each example has `width` values in x and one target in y. The
+// callback must not retain x or y.
 func EachChunk(s Source, width, rows int, do func(x, y []float32) error) error {
 	rows = min(rows, s.Len())
 	x, y := make([]float32, rows*width), make([]float32, rows)
@@ -171,7 +171,8 @@ func StoreCache(c *Cache, content any) { c.value = content }
 // family may have stored it.
 func LoadCache(c *Cache) any { return c.value }
 
-// Predictor writes the outputs of each example of x to out. It is safe for concurrent use.
+// Predictor computes a model's outputs for the examples in x, and writes them to `out`. It is safe
+// for concurrent use.
 type Predictor interface {
 	Predict(x, out []float32)
 }
@@ -183,7 +184,7 @@ type Handle struct {
 	family Family // nil if the architecture has not been compiled
 }
 
-// Wrap returns a handle for the family f. The part argument declares the family's capabilities.
+// Wrap returns a handle for the model family f, with the given capabilities.
 func Wrap(part capability.Part, f Family) Handle { return Handle{part, f} }
 
 // String returns the human-readable name of the family.
@@ -193,8 +194,8 @@ func (h Handle) String() string { return h.part.Name }
 // compiled.
 func Of(h Handle) Family { return h.family }
 
-// ForTraining is like Of but returns the version of the family that uses coarse histograms, if
-// coarse is true and the family has one.
+// ForTraining returns the Family that the handle refers to. If `coarse` is true, it returns the
+// version of the family that uses coarse histograms, if there is one.
 func ForTraining(h Handle, coarse bool) Family {
 	if f, ok := h.family.(Coarsening); ok && coarse {
 		return f.Coarse()

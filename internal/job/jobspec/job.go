@@ -36,17 +36,17 @@ type Job struct {
 	Query *query.Plan
 
 	steps []int32 // the round's quantisation steps for compressed updates; set by WithSteps
-	// compared is the number of variants of a release whose predictions are compared with each
-	// other. It is 0 unless the job enables gate_answers.
+	// compared is the number of release variants whose predictions are compared. It is 0 unless the
+	// job enables the `gate_answers` setting.
 	compared int
 }
 
-// Builder creates a training algorithm from a job specification. Most callers use the function
-// Algorithm as their Builder. An experiment supplies its own if a specification cannot fully
-// describe its algorithm.
+// Builder creates a training algorithm from a job specification. The usual Builder is [Algorithm].
+// An experiment supplies its own Builder if a specification cannot fully describe the experiment's
+// algorithm.
 type Builder func(spec *choirv1.JobSpec) (*fedavg.Algorithm, error)
 
-// Parse builds a Job from a specification. If build is nil, Parse uses Algorithm. It parses the
+// Parse builds a Job from a specification. A nil Builder means [Algorithm]. Parse also parses the
 // schema and compiles the model, so callers should cache the result while they work on the job.
 func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 	if j.Schema, err = Schema(spec); err != nil {
@@ -112,7 +112,7 @@ func (j Job) WithSteps(steps []int32) Job {
 }
 
 // WithReview returns a copy of the job for an evaluation round that compares the given number of
-// models row by row. If served is true, the last of them is the release currently in use.
+// models row by row. If `served` is true, the last model is the release currently in use.
 func (j Job) WithReview(models int, served bool) Job {
 	j.Review = review.Layout{Schema: j.Schema, Models: models, Served: served}
 	return j
@@ -130,9 +130,9 @@ func (j Job) Distances(candidates int) gate.Layout {
 		Outputs: j.Network.Outputs()}
 }
 
-// reviewScalars describes and validates the list of numbers (scalars) in the update of an
-// evaluation round. The list starts with the results of comparing several models on the same rows
-// (see WithReview). The distances between the variants' predictions follow.
+// reviewScalars describes and validates the scalar values that a node sends in an evaluation round.
+// The results of comparing several models come first (see WithReview). They are followed by the
+// distances between the predictions of a release's variants.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout
@@ -148,8 +148,8 @@ func (j Job) ForTask(t *choirv1.Task) Job {
 	return j.WithSteps(t.Steps).WithReview(len(t.Reviewed), t.AgainstServed)
 }
 
-// Since returns a copy of the job for one run of a recurring job. The began argument is the number
-// of the last round before that run.
+// Since returns a copy of the job for one run of a recurring job. `began` is the number of the last
+// round before that run.
 func (j Job) Since(began uint64) Job {
 	if j.Query != nil {
 		return j
@@ -196,8 +196,8 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,
-			// Input encodings other than the standard one add histograms to the statistics. Those
-			// are mostly zeros, so a sparse update is smaller.
+			// Non-standard input encodings add histograms to the statistics. The histograms are
+			// mostly zeros, so a sparse update is smaller.
 			Sparse: j.Schema.Inputs() != schemas.InputsStandard &&
 				j.Masks().Part().Has(capability.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:

@@ -48,7 +48,7 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 }
 
 // CheckJudged rejects a recurring private job that has no data on which to compare its releases.
-// validated is true if the job has public validation rows.
+// `validated` says whether the job has public validation rows.
 func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
 	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
 		return setting.Errorf("every", " requires validation rows in a private job, because the nodes "+

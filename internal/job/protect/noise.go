@@ -55,10 +55,10 @@ func (c RandSource) source(purpose string, round uint64) *dp.Source {
 }
 
 const (
-	// momentShare divides the privacy budget for column statistics. This fraction is spent on means
+	// momentShare is the fraction of the column statistics' privacy budget that is spent on means
 	// and standard deviations. The rest is spent on category frequencies, which are needed only to
-	// generate synthetic rows. Each noise variance is divided by its fraction, so the two together
-	// cost as much as a single Gaussian mechanism.
+	// generate synthetic rows. The noise variance of each part is divided by that part's fraction.
+	// Together, the two parts therefore cost as much as one Gaussian mechanism.
 	momentShare = .8
 )
 
@@ -71,8 +71,8 @@ type NoisedStats struct {
 	Statistics []int64 `json:"statistics,omitempty"`
 }
 
-// NoiseStats adds differential privacy noise to a node's number of rows or users (units). If sums
-// is not nil, it also adds noise to those column statistics.
+// NoiseStats adds differential privacy noise to a node's count of rows or users (`units`), and to
+// its column statistics (`sums`). The statistics may be nil.
 func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandSource) NoisedStats {
 	source, count := random.source("entry", 0), []int64{int64(units)}
 	source.AddGaussian(count, mechanism.CountNoise)
@@ -94,7 +94,8 @@ func NoiseStats(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandS
 	return e
 }
 
-// NoiseRowStats is like NoiseStats but computes the statistics from rows of a schema.
+// NoiseRowStats computes column statistics from the given rows, and adds noise to them as
+// NoiseStats does.
 func NoiseRowStats(
 	p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource,
 ) NoisedStats {
@@ -103,8 +104,7 @@ func NoiseRowStats(
 	return sums.Noised(random)
 }
 
-// Sums accumulates the statistics of NoiseRowStats incrementally, for rows that are read in
-// batches.
+// Sums computes the same statistics as NoiseRowStats, but accepts the rows in batches.
 type Sums struct {
 	privacy fedavg.Privacy
 	schema  *schemas.Schema
@@ -114,8 +114,8 @@ type Sums struct {
 
 // NewSums returns an empty Sums.
 func NewSums(p fedavg.Privacy, s *schemas.Schema) *Sums {
-	// Switch to the standard input encoding, because other encodings collect histograms, which the
-	// noise is not calibrated to protect. The call cannot fail, because every schema supports the
+	// Switch to the standard input encoding. Other encodings also collect histograms, and the noise
+	// is not calibrated to protect those. The call cannot fail, because every schema supports the
 	// standard encoding.
 	s, _ = s.WithInputs(schemas.InputsStandard)
 	return &Sums{privacy: p, schema: s, bounded: schemas.CollectBounded(s, nil, nil)}
@@ -160,9 +160,9 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 	}
 }
 
-// CheckEnough returns an error if the node has too few privacy units (rows or users). The node
-// needs at least the given minimum, and enough for a step to sample one unit on average. The check
-// uses only the noised count, so the error text is safe to send to the coordinators.
+// CheckEnough returns an error if the node has too few privacy units (rows or users). There must be
+// at least `minimum` units. A training step must also sample at least one unit on average. The
+// check uses only the noised count, so the error text is safe to send to the coordinators.
 func (e NoisedStats) CheckEnough(p fedavg.Privacy, minimum int64) error {
 	if want := max(minimum, minUnits(p)); e.Units < want {
 		return fmt.Errorf("the node's noised row or user count is too low: the job needs %d at "+
@@ -191,12 +191,12 @@ const (
 )
 
 // ConfigureDPSGD configures w to train with DP-SGD (Abadi et al. 2016, "Deep Learning with
-// Differential Privacy", Algorithm 1). It differs from the paper in two ways. The noise is a
+// Differential Privacy", Algorithm 1). It differs from the paper in two ways. First, the noise is a
 // discrete Gaussian, which is not vulnerable to floating-point attacks (Canonne, Kamath and Steinke
-// 2020). The batch size by which the gradient sum is divided is also noised.
+// 2020). Second, the gradient sum is divided by a noised batch size.
 //
-// The users argument groups the rows by user, and is nil if each row is a privacy unit. The
-// algorithm must have passed its Check method.
+// `users` lists the rows of each user. It is nil if privacy applies to single rows. The caller must
+// have validated the algorithm with a.Check.
 func (e NoisedStats) ConfigureDPSGD(
 	w *fedavg.Work, a *fedavg.Algorithm, users [][]int32, random RandSource,
 ) {
@@ -206,8 +206,8 @@ func (e NoisedStats) ConfigureDPSGD(
 	}
 	noise, steps := noiseOf(p, a.Size(), random.source("noise", w.Round))
 	// The gradient sum is rounded to a grid before noise is added. Rounding can increase one row's
-	// effect on the sum by up to one grid step per coordinate, so the clip norm below is reduced by
-	// this fraction.
+	// effect on the sum by up to one grid step per coordinate. Compute that increase as a fraction
+	// of the clip norm, so that the clip norm can be reduced to compensate.
 	rounding := math.Sqrt(float64(a.Size())) / steps
 	batches := random.source("batches", w.Round)
 	var drawn []int32
@@ -223,9 +223,9 @@ func (e NoisedStats) ConfigureDPSGD(
 }
 
 const (
-	// maxNoiseDrift is the desired limit on the change that noise causes in one parameter during a
-	// node's round, as a standard deviation. A node that would exceed it takes smaller gradient
-	// steps; see expectedBatchSize.
+	// maxNoiseDrift limits how far noise should move one parameter during a node's round. It is a
+	// standard deviation. A node takes smaller gradient steps if it would otherwise exceed this
+	// limit; see expectedBatchSize.
 	maxNoiseDrift = .05
 	// maxDamping is the largest factor by which a node shrinks its gradient steps to limit the
 	// effect of noise (see maxNoiseDrift). Without this limit, a node with few rows would hardly
@@ -233,14 +233,16 @@ const (
 	maxDamping = 4
 )
 
-// expectedBatchSize returns the average number of privacy units that a step samples, based on the
-// noised count. The gradient sum is divided by this number.
+// expectedBatchSize returns the divisor of the gradient sum. This is normally the average number of
+// rows or users in a batch, estimated from their noised count.
 //
-// With calibrated clipping, it returns a larger number for a node with few rows, which shortens
-// that node's steps. Otherwise the federated model's predictions would be too low, for the
-// following reason. Noise spreads out the logits of the node's model, which raises the mean
-// probability of a rare class. Training compensates by lowering all logits. Averaging the nodes'
-// models then removes the spread, but the logits stay lowered.
+// With calibrated clipping, a node with few rows gets a larger divisor, which reduces the noise in
+// its model. Too much noise would make the federated model's predictions too low:
+//
+//   - Noise spreads out the logits of the node's model, which raises the mean probability of a rare
+//     class.
+//   - Training compensates by lowering all logits.
+//   - Averaging the nodes' models removes the spread, but the logits stay too low.
 func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	sampled := p.SampleRate * float64(e.Units)
 	if !mechanism.Calibrates(p) {
@@ -250,9 +252,9 @@ func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	return min(max(sampled, walk/maxNoiseDrift), maxDamping*sampled)
 }
 
-// localNoise is used when each node adds the full differential privacy noise by itself. It returns
-// a function that adds that noise to a sum of gradients. It also returns the clip norm, measured in
-// steps of the integer grid on which the noise is added.
+// localNoise returns a function that adds a node's differential privacy noise to a sum of
+// gradients. It is for jobs in which each node adds all of the noise itself. The noise is added on
+// an integer grid, and the second result is the clip norm in units of that grid.
 func localNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
 	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
 	grid := make([]int64, parameters)

@@ -20,12 +20,12 @@ import (
 )
 
 // Session gives a trainer access to one model through a shared file. It implements fedavg.Trainer.
-// Only Predict is safe for concurrent use.
+// Of its methods, only Session.Predict is safe for concurrent use.
 type Session struct {
 	X, Y   []float32    // rows to train on; nil if the trainer has its own data
 	Source model.Source // if not nil, streams the training rows, and X and Y are ignored
 	// Personal holds the model's tensors that stay on this node and are never sent to the
-	// coordinators. It is nil at first, and Train replaces it.
+	// coordinators. It is nil at first. Each call to Session.Train replaces it.
 	Personal []byte
 
 	Settings json.RawMessage         // the job's trainer settings; may be nil

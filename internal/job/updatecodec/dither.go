@@ -10,8 +10,8 @@ import (
 	"choir.example/fedavg"
 )
 
-// updatePass holds an update while its numbers are read from start to end for masking, together
-// with the random generator that is used to round them.
+// updatePass holds the state for one sequential read of an update during masking. It includes the
+// random generator for rounding the update's values.
 type updatePass struct {
 	*fedavg.Update
 	rotated [][]float32 // if not nil, the randomly rotated vectors to send instead of Update.Vectors

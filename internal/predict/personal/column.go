@@ -87,8 +87,8 @@ func (c *column) fitBins(sample []float32) {
 		slices.Sort(c.Values)
 		return
 	}
-	// Give each bin an equal share of the rows that are not in an earlier bin. A very frequent
-	// value then fills one bin, and the other bins are spread over the remaining values.
+	// Fill the bins in order, and give each an equal share of the remaining rows. A very frequent
+	// value then fills one bin, and the other bins are spread over the other values.
 	left, filled := len(sample), 0
 	for i, r := range runs {
 		free := binCount - 1 - len(c.Values)

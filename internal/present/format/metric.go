@@ -34,7 +34,7 @@ func MetricPair(a, b float64) (string, string) {
 	}
 }
 
-// metric formats v with extra digits beyond those that Metric prints.
+// metric is like the exported function Metric, but prints `extra` additional digits.
 func metric(v float64, extra int) string {
 	decimals := 3
 	switch size := math.Abs(v); {
@@ -43,8 +43,8 @@ func metric(v float64, extra int) string {
 	case size < 1e-6 || size >= 1e12:
 		return strconv.FormatFloat(v, 'e', 1+extra, 64)
 	case size < 0.01:
-		// Add decimals until two significant digits are shown. The limit is just below 0.01,
-		// because values from 0.00995 on are rounded to 0.010, which already has two.
+		// Add decimals until two significant digits are shown. The loop starts at 0.00995 rather
+		// than 0.01, because 0.00995 rounds to 0.010, which already has two significant digits.
 		for limit := 0.00995; size < limit; limit /= 10 {
 			decimals++
 		}

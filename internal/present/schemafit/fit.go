@@ -37,7 +37,7 @@ type Outlier struct {
 type Job struct {
 	LeftOutRows int64 `json:"left_out_rows,omitempty"`
 	// CheckedRows is the number of recent rows that were compared with the job's column statistics.
-	// Column.Beyond counts values in these rows.
+	// The counts of out-of-range values (Column.Beyond) refer to these rows.
 	CheckedRows int64     `json:"checked_rows,omitempty"`
 	Columns     []Column  `json:"columns,omitempty"`
 	Odd         []Outlier `json:"odd_nodes,omitempty"`
@@ -46,8 +46,8 @@ type Job struct {
 // MaxNamed is the maximum number of columns or nodes listed in a message.
 const MaxNamed = 5
 
-// Of builds the summary from the nodes' checks of their rows (the job's Review) and the list of
-// outlier nodes. It returns nil if all rows fit.
+// Of summarises how well the nodes' rows fit a job. r holds the results of the nodes' row checks,
+// and `outlier` lists the nodes with outlier columns. The result is nil if all rows fit.
 func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	j := &Job{LeftOutRows: r.GetLeftOutRows(), CheckedRows: r.GetCheckedRows()}
 	for _, c := range r.GetColumns() {
@@ -68,9 +68,9 @@ func Of(r *choirv1.Review, outlier []*choirv1.OddNode) *Job {
 	return j
 }
 
-// Lines describes the problems and their fixes for the job's operator. j may be nil. Set recurs for
-// a recurring job, and set external if the job uses an external trainer. The suggested fix depends
-// on both, because a job update cannot add inputs to an external model.
+// Lines describes the problems and their fixes for the job's operator. j may be nil. The suggested
+// fix depends on whether the job is recurring (`recurs`) and whether it uses an external trainer
+// (`external`). For example, a job update cannot add inputs to an external model.
 func (j *Job) Lines(name, table string, recurs, external bool) (lines []string) {
 	if j == nil {
 		return nil

@@ -102,9 +102,8 @@ func (s *scanner) file(name string) error {
 	return nil
 }
 
-// emulated matches the ARM and Windows tests that CI runs in its "arm" and "windows" stages,
-// although the ordinary Linux build excludes them. It is matched against a file name and a test
-// name, separated by a space.
+// emulated matches the tests that CI runs only in its "arm" and "windows" stages. The ordinary
+// Linux build excludes these tests. The text to match is a file name, a space and a test name.
 var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64_test\.go|` +
 	`internal/platform/power/\w+_windows_test\.go|` +
 	`(node/store/internal/engine|privacy/seal)/\w+_windows_test\.go TestWindows)`)
@@ -116,8 +115,8 @@ func (s *scanner) builtInCI(name string) (bool, error) {
 	return ci.MatchFile(path.Split(name))
 }
 
-// inspect returns the suites that a declaration refers to, and records a violation for each call
-// that bypasses the tiers.
+// inspect returns the test suites that a declaration refers to. It also records a violation for
+// each call, such as t.Skip, that could exclude a test from every test tier.
 func (s *scanner) inspect(decl ast.Decl) (suites []tier.Suite) {
 	ast.Inspect(decl, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok && bypass.MatchString(selector(call.Fun)) {

@@ -20,8 +20,8 @@ type evaluator struct {
 	// with the teacher's predictions, and quality gates are not checked.
 	labelled   bool
 	metricRows []schemas.Row // extra labelled rows, used only for the metrics; may be nil
-	// owned lists, for each row of a recommender, the items that the customer already had. If it is
-	// nil, it is computed from the rows.
+	// owned is used for recommenders. For each row, it lists the items that the customer already
+	// had. If the field is nil, the evaluate method computes it from the rows.
 	owned [][]int32
 
 	teacher *evaluation
@@ -72,8 +72,8 @@ func (r *recordedPredictor) Predict(_, outputs []float32) {
 }
 
 // evaluate runs the predictor p on the evaluator's rows, and collects its predictions and metrics.
-// The model m supplies the schema and the output shape. The method is the same as when coordinators
-// evaluate a model on validation rows.
+// The model m supplies the schema and the output shape. The metrics are computed in the same way as
+// on the coordinators.
 func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, error) {
 	objective, err := task.OfModel(m)
 	if err != nil {
@@ -89,9 +89,9 @@ func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, err
 	return &evaluation{objective, sums, recorder, l.argmax}, nil
 }
 
-// measureRecorded evaluates a teacher from its recorded outputs, and keeps the result so that later
-// variants can be compared with it. The first argument is only a template: it can be any model with
-// the teacher's schema and output shape.
+// measureRecorded evaluates a teacher from its recorded outputs. It keeps the result so that later
+// variants can be compared with it. `like` can be any model with the teacher's schema and output
+// shape.
 func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Variant, err error) {
 	v = Variant{Name: "teacher", Agreement: 1}
 	b.teacher, err = b.evaluate(like, &recordedPredictor{outputs})

@@ -13,7 +13,7 @@ import (
 // Metrics holds the metrics for a label's task, as a job would report them.
 type Metrics struct {
 	kinds  []task.Figure
-	values []int64 // in millionths; nil if there are no examples
+	values []int64 // metric values in millionths; nil if there are no examples
 }
 
 // metricsOf returns the combined metrics of several nodes. Ranking metrics (AUC and average
@@ -46,8 +46,8 @@ func weightedNodeMean(t task.Task, perNode []scores, metric int) int64 {
 	return (sum + rows/2) / rows
 }
 
-// advantage returns the amount by which the primary metric in f is better than the same metric in
-// the argument. It returns NaN if either value is unknown.
+// advantage returns how much better f's primary metric is than that of `others`. It returns NaN if
+// either value is unknown.
 func (f Metrics) advantage(others Metrics) float64 {
 	if f.kinds[0].Lower {
 		f, others = others, f

@@ -9,7 +9,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// record is a row together with its origin, node, time and series.
+// record is a row together with its position in the input files, its node, its timestamp and its
+// time series.
 type record struct {
 	row        schemas.Row
 	file, line int // index in Config.Files, and line number in that file

@@ -23,8 +23,8 @@ func CheckNamed(name string, s *schemas.Schema) error {
 }
 
 // supportsColumns reports whether the architecture can read all of the schema's feature columns. An
-// architecture without embedding tables reads only columns that hold no ids. An architecture with
-// tables needs exactly one id or text column per table, and no other columns.
+// architecture without embedding tables cannot read id columns. An architecture with embedding
+// tables needs exactly one id or text column per table, and cannot read other columns.
 func (a architecture) supportsColumns(s *schemas.Schema) bool {
 	ids, plain := s.IDColumn()
 	if len(a.ids) == 0 {

@@ -10,8 +10,9 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// verbatim marks families whose ONNX graphs store each tensor unchanged under its own name, either
-// as a constant or in the metadata. Trailing zeros may be omitted.
+// verbatim is a marker interface for model families whose ONNX export does not rearrange tensors.
+// Each tensor is stored under its own name, as a constant or in the metadata. Trailing zeros may be
+// omitted.
 type verbatim interface{ verbatim() }
 
 func (importedForest) verbatim() {}

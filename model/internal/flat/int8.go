@@ -12,8 +12,9 @@ import (
 // output (Jacob et al. 2018, §2.1; Krishnamoorthi 2018, §3.1): w ≈ Scales[o]·Weights[o]. Embedding
 // tables have one scale for each row. All other tensors stay float32.
 type Int8Tensor struct {
-	// Weights is an outputs × inputs matrix, so the last axis of the tensor's shape comes first.
-	// Embedding tables keep their original order. It is nil for tensors that stay float32.
+	// Weights is a matrix with one row per output and one column per input. The tensor's last axis
+	// therefore comes first here, except in embedding tables, which keep their order. Weights is
+	// nil if the tensor stays float32.
 	Weights []int8
 	Scales  []float32 // one finite scale per output or table row; nil if the tensor stays float32
 	Floats  []float32 // the values of a tensor that stays float32

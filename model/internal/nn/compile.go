@@ -36,9 +36,9 @@ type node struct {
 	widths      []int // number of values per example in each input
 	width       int   // number of values per example in the output
 	paramOffset int   // index of the layer's first parameter in the network's parameters
-	// root is the index of the node that owns the memory of this node's output. A node normally
-	// owns its output, but a node that only reshapes its input shares the input's root. The
-	// network's input is -1.
+	// root is the index of the graph node whose buffer holds this node's output. That is normally
+	// the node itself. A node that only reshapes its input reuses the input's buffer. The value -1
+	// means the network's input.
 	root int
 	// table is the layer itself if the layer looks up ids in an embedding table, and nil otherwise.
 	table     lookup
@@ -202,8 +202,9 @@ func (c *compiler) checkUsed() error {
 	return nil
 }
 
-// markAccumulation sets node.accumulate for outputs that several layers read. In the backward pass,
-// the first of these layers writes the output's gradient, and each later layer must add to it.
+// markAccumulation sets node.accumulate wherever several layers read the same output. In the
+// backward pass, the first of these layers writes the output's gradient, and each later layer must
+// add to that gradient.
 func (c *compiler) markAccumulation() {
 	nodes := c.network.nodes
 	given := make([]bool, len(nodes))
@@ -248,8 +249,8 @@ func (n *Network) Freeze(patterns []string) ([]LayerSpec, error) {
 		n.describeFreezable())
 }
 
-// describeFreezable lists the layers with parameters for an error message. A long list is shortened
-// to its first and last few names.
+// describeFreezable returns the names of the layers that have parameters, for use in an error
+// message. A long list is shortened to its first and last few names.
 func (n *Network) describeFreezable() string {
 	const each = 8
 	var names []string
@@ -405,8 +406,8 @@ func (n *Network) widestOutput() int {
 	return widest
 }
 
-// CheckRows returns an error if a batch size is out of range or needs too much memory. The widest
-// argument is the number of values per example in the widest layer.
+// CheckRows returns an error if a batch size is out of range or needs too much memory. `widest` is
+// the number of values per example in the widest layer.
 func CheckRows(rows, widest int) error {
 	if rows < 1 || rows > 1<<16 {
 		return fmt.Errorf("the batch size is %d; expected 1 to 2^16", rows)

@@ -13,14 +13,14 @@ import (
 	"choir.example/model/kernel"
 )
 
-// embeddingBag is a layer that looks up a bag of ids and pools their rows. Id 0 is padding and is
-// ignored, and an empty bag gives zeros. If Recency is set, later positions have more weight.
+// embeddingBag is a layer that looks up the embeddings of a list (bag) of ids and pools them into
+// one vector. Id 0 is padding and is ignored, and an empty bag gives zeros. If LayerSpec.Recency is
+// set, later positions have more weight.
 //
-// With mean pooling, two n-grams produce as large an output as a whole sentence, so the model is
-// overconfident about a short text such as "hi". Sqrt pooling divides the sum by the square root of
-// the number of ids instead, so similar rows reinforce each other and unrelated rows do not. It
-// also treats every bag as at least a quarter full, so that a word on its own has little more
-// influence than it has in a sentence.
+// With "mean" pooling, a short text such as "hi" produces as large an output as a whole sentence,
+// which makes the model overconfident. "sqrt" pooling instead divides the sum by the square root of
+// the number of ids. Similar embeddings then reinforce each other, and unrelated ones do not. It
+// also counts every bag as at least a quarter full, which limits the influence of a single word.
 type embeddingBag struct {
 	shape           []int
 	width           int // length of the input's last axis
@@ -32,8 +32,8 @@ type embeddingBag struct {
 	gain            float32
 	zeros           bool      // whether the table is initialised to zero
 	positionWeights []float32 // weight of each position in the bag
-	// Mean and sqrt pooling divide by the weighted number of ids, or by its square root. minDivisor
-	// is a lower bound on that number.
+	// minDivisor is a lower bound on the weighted number of ids in a bag. "mean" pooling divides by
+	// that number, and "sqrt" pooling divides by its square root.
 	minDivisor float32
 }
 
@@ -188,8 +188,8 @@ func (b *embeddingBag) backward(p *pass) {
 	}
 }
 
-// onnx exports the layer. It sums a bag's rows by multiplying them with the vector of position
-// weights, in which padding has weight 0.
+// onnx adds the layer to an ONNX graph. The graph computes the weighted sum of a bag's embeddings
+// as a matrix product with the position weights. Padding has weight 0.
 func (b *embeddingBag) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	ids := g.CastIDs(in[0])
 	if b.bagSize < b.width {

@@ -20,9 +20,9 @@ const (
 	// drift against its own rows. With fewer rows, it measures drift against the federation's
 	// statistics.
 	minReferenceRows = 4 * blockRows
-	// margin sets how far drift must exceed normal variation to raise an alert. A column's
-	// threshold is margin plus the 90th percentile of the drift that is measured on blocks of its
-	// training rows.
+	// margin sets how far drift must exceed normal variation to raise an alert. Normal variation is
+	// the 90th percentile of the drift measured on blocks of the training rows. A column's alert
+	// threshold is that percentile plus this margin.
 	margin = .3
 	// federationThreshold is the alert threshold for a node that measures drift against the
 	// federation's statistics rather than its own rows. It is high enough that normal differences
@@ -39,7 +39,7 @@ const (
 type Builder struct {
 	stats   *schemas.Statistics
 	watched []int
-	stride  int // one in every stride blocks of rows is sampled
+	stride  int // the sample contains every n-th block of rows, where n is this value
 	rows    int // number of calls to Wants so far
 	values  []float64
 }
@@ -137,9 +137,9 @@ func (r *columnReference) groupCategories(counts []float64) {
 	}
 }
 
-// fitStatistics computes a column's reference distribution from the federation's statistics, which
-// cover the given number of rows. If the statistics have no quantiles, only values more than three
-// standard deviations from the mean count as drifted.
+// fitStatistics computes a column's reference distribution from the federation's statistics. `rows`
+// is the number of rows that the statistics cover. If they have no quantiles, only values more than
+// three standard deviations from the mean count as drifted.
 func (r *columnReference) fitStatistics(c *schemas.Column, seen schemas.Seen, rows int64) {
 	r.threshold, r.missingThreshold = federationThreshold, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {

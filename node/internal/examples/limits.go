@@ -10,8 +10,9 @@ import (
 
 const allRows = 1<<31 - 1
 
-// Limit returns the maximum number of rows of a split that a round uses. The newest rows are
-// preferred. A recommender trains on all rows, because its counts must be complete.
+// Limit returns the maximum number of rows that a round uses from one split. If there are more, the
+// round uses the newest. A recommender trains on all rows, because its item counts must be
+// complete.
 func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	switch {
 	case part != store.Train:
@@ -22,9 +23,9 @@ func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	return b.MaxRows
 }
 
-// DescribeLimits returns one message for each limit that makes the node skip rows of a table,
-// naming the setting responsible. historyRows is the number of rows that predictions use for
-// customer histories; 0 means all.
+// DescribeLimits returns one message for each limit that makes the node skip rows of a table. The
+// message names the setting that imposes the limit. historyRows is the number of rows from which
+// predictions look up customer histories; 0 means all rows.
 func (b Budget) DescribeLimits(table *store.Store, historyRows int) (cuts []string) {
 	sn := table.Snapshot()
 	defer sn.Close()

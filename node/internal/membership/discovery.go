@@ -45,11 +45,11 @@ var errUnconfirmedRoster = errors.New("the roster has not been confirmed by a ma
 type reply struct {
 	address   string
 	peerCerts []*x509.Certificate // from the TLS handshake; nil if there was no handshake
-	// who identifies the server that responded. Its Key is nil if the server has no certificate
-	// from this federation.
+	// `who` is the identity of the server that responded. Its Key field is nil if the server has no
+	// certificate from this federation.
 	who seal.Identity
-	// roots holds the node's root certificates, plus any newer ones that the server proved during
-	// the handshake.
+	// roots holds the node's root certificates, plus any newer root certificates that the server
+	// sent in the handshake and that could be verified.
 	roots seal.Lineage
 
 	// catchUp holds the coordinator's rosters and time. It is nil if the request failed or the
@@ -76,8 +76,9 @@ type searchResult struct {
 	mayBeRestored []string
 }
 
-// search queries the given addresses, and then the addresses in any rosters that it finds. It saves
-// a newer roster and sets the clock if the responses can be verified.
+// search queries the coordinators at the given addresses, and then any further coordinators listed
+// in the rosters that they return. If the responses can be verified, it saves a newer roster and
+// corrects the node's clock.
 func (d *discovery) search(
 	ctx context.Context, addresses []string, timeoutFor func(time.Duration) time.Duration,
 ) (f searchResult) {
@@ -121,9 +122,9 @@ func (d *discovery) mayBeRestored(t reply) bool {
 // search is complete.
 func (d *discovery) verify(replies []reply, f *searchResult) (more []string, done bool) {
 	held, _ := d.id.Roster.Latest()
-	// The current time cannot be earlier than the issue time of any certificate in the node's
-	// roster, so use those times as a lower bound for the clock. They are safe to trust, because
-	// the node already relies on the same coordinators to sign the audit log.
+	// The certificates in the node's roster were issued in the past, so use their issue times as a
+	// lower bound for the clock. These times can be trusted, because the node already trusts the
+	// same coordinators to sign the audit log.
 	for _, c := range held.Coordinators {
 		d.id.Clock.RaiseFloor(identity.Issued(c.Chain))
 	}
@@ -153,8 +154,9 @@ func (d *discovery) adoptRoster(
 ) error {
 	at := from.now()
 	if now := d.id.Clock.Now(); d.id.Roster.Version() > 0 && now.After(at) {
-		// Check the certificates at the later of the node's and the coordinator's time. Otherwise a
-		// coordinator could make an expired roster look valid by reporting an earlier time.
+		// The node's clock is later than the coordinator's, so check the certificates against the
+		// node's clock. Otherwise a coordinator could make an expired roster look valid by
+		// reporting an earlier time.
 		at = now
 	}
 	if err := next.Verify(from.roots.Present(), at); err != nil {
@@ -177,9 +179,10 @@ func (d *discovery) adoptRoster(
 	return d.id.Roster.Advance(next)
 }
 
-// answeredAtMajority reports whether members of roster r responded at a majority of the addresses
-// with which the node enrolled. A node that has no roster yet uses this check. Without it, a single
-// coordinator could give the node a roster that lists only that coordinator.
+// answeredAtMajority reports whether roster r lists the coordinators that responded at more than
+// half of the node's enrolment addresses. A node uses this check before it accepts its first
+// roster. Without it, a single coordinator could give the node a roster that lists only that
+// coordinator.
 func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	names := map[string]bool{}
 	for _, t := range replies {

@@ -24,8 +24,8 @@ func (d *discovery) recoverTrust(ctx context.Context, isNew bool) error {
 		return err
 	}
 	blank := *d.id
-	// Query as a node without a roster. Coordinators would otherwise omit all rosters up to the
-	// node's current version.
+	// Pretend that the node has no roster, so that the coordinators send all rosters. They normally
+	// send only those newer than the node's.
 	blank.Roster = nil
 	probe := discovery{id: &blank, deps: d.deps, token: d.token}
 	ask := func(ctx context.Context, at string) reply { return probe.query(ctx, at, defaultTimeout) }

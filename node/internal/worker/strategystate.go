@@ -12,10 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// SettleStrategyState takes the attempts that a poll reply lists as ended. For each, it commits the
-// strategy state that the node saved with its update if the attempt succeeded, and discards that
-// state otherwise. The decision is postponed while the node has no receipt or refusal for the
-// update.
+// SettleStrategyState commits or discards the strategy state that the node saved with its updates.
+// `ended` lists the attempts that have ended, according to a poll reply. The state is committed if
+// the attempt succeeded, and discarded otherwise. The decision is postponed until the node has a
+// receipt or refusal for the update.
 func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 	for _, e := range ended {
 		k := w.Trainer.StrategyState.Unsettled(e.Key.GetJob())
@@ -24,8 +24,8 @@ func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 		}
 		payload, err := w.Outbox.Spool.Get(fedavg.Header{Job: k.Job, Round: k.Round, Attempt: k.Attempt})
 		switch {
-		// The payload is still stored, so the update has no receipt or refusal yet. Leave it to
-		// Outbox.Resume, which also removes the payload if it is damaged.
+		// The payload is still stored, so the update has no receipt or refusal yet. Outbox.Resume
+		// will handle the update, and will remove the payload if it is damaged.
 		case payload != nil || errors.Is(err, seal.ErrSealed):
 			w.Outbox.HasUnacked, err = true, nil
 		case err != nil:
@@ -42,8 +42,9 @@ func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 	return nil
 }
 
-// awaitStrategyState returns an error unless the outcome of the node's previous update in the job
-// is known. That outcome determines the strategy state from which the next update starts.
+// awaitStrategyState returns an error if the node does not know yet whether its previous update in
+// the job was counted. The node needs to know this to choose the strategy state for its next
+// update.
 func (w *Worker) awaitStrategyState(ctx context.Context, t *choirv1.Task) error {
 	k := w.Trainer.StrategyState.Unsettled(t.Key.Job)
 	if k == nil || proto.Equal(k, t.Key) {
@@ -55,8 +56,8 @@ func (w *Worker) awaitStrategyState(ctx context.Context, t *choirv1.Task) error 
 		}
 	}
 	if w.Trainer.StrategyState.Unsettled(t.Key.Job) == nil {
-		// Resume found that the previous update was rejected, and discarded the strategy state
-		// saved with it. The new task can start.
+		// Outbox.Resume found that the previous update was rejected, and discarded the strategy
+		// state saved with it. The new task can start.
 		return nil
 	}
 	return fmt.Errorf("the strategy cannot continue until the node learns whether its update in "+

@@ -17,11 +17,10 @@ func (s *source) calibratesByDefault() bool {
 	return s.file.Privacy.Clipping == "" && mechanism.Calibrates(s.file.Privacy)
 }
 
-// negotiateClipping handles a federation that is too old for calibrated clipping, which avoids the
-// bias that gradient clipping adds to predictions. By default, the job falls back to plain
-// clipping, and a note explains the effect on the model. If the job file asks for calibrated
-// clipping explicitly, the job keeps it, and a note explains that older versions of choir cannot
-// participate.
+// negotiateClipping handles a federation that is too old for calibrated clipping. (Calibration
+// removes the bias that gradient clipping adds to predictions.) If the job file explicitly asks for
+// calibrated clipping, the job keeps it. Otherwise the job falls back to plain clipping. In both
+// cases, a note on stderr explains the consequences.
 func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !mechanism.Calibrates(s.file.Privacy) {
 		return nil
@@ -43,9 +42,9 @@ func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stder
 	return err
 }
 
-// keepClipping is called when a job file updates an existing job (present). If that job uses plain
-// gradient clipping, keepClipping prevents the default, calibrated clipping, from replacing it.
-// Updating a job must not change its privacy settings.
+// keepClipping ensures that updating a job does not change its kind of gradient clipping. `present`
+// is the job before the update. If that job uses plain clipping and the job file specifies none,
+// plain clipping is kept, although the default is calibrated clipping.
 func (s *Submission) keepClipping(present *choirv1.JobSpec) error {
 	if !s.calibratesByDefault() {
 		return nil

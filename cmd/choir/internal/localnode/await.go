@@ -24,8 +24,8 @@ func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 		return err == nil && folder.Started()
 	})
 	if file, _ := n.ReadConfig(); !folder.Started() && cli.Exists(file.Dir) {
-		// choir up has never run in this directory, but the machine has a node of its own. The
-		// command can use that node, so there is no error.
+		// `choir up` has never run in this directory, but a separately configured node exists. The
+		// command can use that node, so ignore the error.
 		return nil
 	}
 	return err

@@ -59,7 +59,7 @@ type Run struct {
 	cancel context.CancelFunc
 	wake   chan struct{} // signals that there is new data to upload
 	ending chan struct{} // closed by End
-	done   chan struct{} // closed when uploadLoop returns; page may be read after that
+	done   chan struct{} // closed when uploadLoop returns; r.page is then safe to read
 	page   string        // URL of the run's page; empty unless the final upload succeeded
 
 	mu      sync.Mutex // guards the fields below
@@ -95,14 +95,15 @@ func (s *Server) Start(name, identity string, stderr io.Writer) *Run {
 	return r
 }
 
-// Settings logs the fields of settings, flattened from its JSON encoding, as MLflow parameters.
+// Settings logs each JSON field of its argument as an MLflow parameter. Nested objects are
+// flattened.
 func (r *Run) Settings(settings any) {
 	leaves := flatten("", settings)
 	r.add(func(e *entries) { e.params = mergePairs(e.params, leaves) })
 }
 
-// Tags logs the fields of tags, flattened from its JSON encoding, as MLflow tags with the prefix
-// "choir.".
+// Tags logs each JSON field of its argument as an MLflow tag with the prefix "choir.". Nested
+// objects are flattened.
 func (r *Run) Tags(tags any) {
 	leaves := flatten("choir", tags)
 	r.add(func(e *entries) { e.tags = mergePairs(e.tags, leaves) })
@@ -119,18 +120,19 @@ func mergePairs(old, later []pair) (all []pair) {
 	return append(all, later...)
 }
 
-// Metrics logs the numeric fields of the figures argument as MLflow metrics. The names come from
-// its flattened JSON encoding, with an optional prefix. A value is sent only if its step is higher
-// than all earlier steps of the same metric. A zero time means the start time of the run. The
-// server deduplicates identical entries, so two processes can log the same run concurrently if they
-// use the same times.
+// Metrics logs each numeric JSON field of `figures` as an MLflow metric. The metric's name is the
+// field's path, after an optional prefix. A value is sent only if its step is higher than all
+// earlier steps of that metric. If `at` is zero, the run's start time is used.
+//
+// The server ignores duplicate entries. Two processes can therefore log the same run concurrently,
+// provided that they pass the same timestamps.
 func (r *Run) Metrics(prefix string, step int64, at time.Time, figures any) {
 	leaves := flatten(prefix, figures)
 	r.add(func(e *entries) {
 		for _, leaf := range leaves {
 			value, err := strconv.ParseFloat(leaf.Value, 64)
-			// Skip values that are not finite numbers. ParseFloat accepts the strings "NaN" and
-			// "Inf", for which value-value is not 0.
+			// Skip values that are not finite numbers. ParseFloat accepts "NaN" and "Inf", but
+			// subtracting such a value from itself does not give 0.
 			if err != nil || value-value != 0 {
 				continue
 			}
@@ -215,9 +217,11 @@ func (r *Run) takePending() entries {
 }
 
 // recordOutcome records the result of uploading e. After a success, it removes the uploaded metrics
-// from the queue. It also clears awaitingSince, unless the upload failed after waiting for
-// responseTimeout or longer. In that case End still sees an overdue response, and does not wait for
-// a server that hangs.
+// from the queue.
+//
+// It normally also stops the response timer (r.awaitingSince). If the upload failed and the timer
+// has reached responseTimeout, the timer keeps running. Run.End then does not wait again for the
+// unresponsive server.
 func (r *Run) recordOutcome(e entries, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -188,8 +188,9 @@ func checkIsText(head []byte) error {
 	return nil
 }
 
-// encodingOf returns the text's encoding. It uses, in order of precedence, a byte-order mark, the
-// Encoding option, and the first bytes if they are unambiguous.
+// encodingOf returns the encoding of a file that starts with the given bytes. A byte-order mark or
+// the zero bytes typical of UTF-16 take precedence. Otherwise p.Encoding is used. If that option is
+// empty, the encoding is guessed from the bytes.
 func (p Parser) encodingOf(head []byte) string {
 	zero := func(at int) bool { return len(head) > at+2 && head[at] == 0 && head[at+2] == 0 }
 	switch {

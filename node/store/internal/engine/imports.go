@@ -34,8 +34,8 @@ type Import struct {
 	Skipped    int       `json:"skipped,omitempty"` // invalid rows that were skipped
 }
 
-// ImportRecord is the stored description of an import. It is an entry in the table's index (the
-// directory).
+// ImportRecord is the stored description of an import. The table's index has one record for each
+// import.
 type ImportRecord struct {
 	Import
 	Shares Shares `json:"shares"`
@@ -44,13 +44,14 @@ type ImportRecord struct {
 	Order    uint64 `json:"order"`
 	Feedback bool   `json:"feedback,omitempty"` // true for the import that holds prediction outcomes
 	Open     bool   `json:"open,omitempty"`     // true for a streaming import; see OpenImport
-	Hidden   int    `json:"hidden,omitempty"`   // number of hidden rows, not included in Rows
-	// ByKey is true if each row's split depends only on the row's key. For feedback, it is true if
-	// the split depends only on the prediction to which the row belongs.
+	// rows hidden from readers, for example after expiry or erasure; not counted in Rows
+	Hidden int `json:"hidden,omitempty"`
+	// ByKey is true if each row was assigned to its split (training, validation or test) by its key
+	// column alone. For feedback, the row's prediction takes the place of the key column.
 	ByKey bool `json:"by_key,omitempty"`
 	// Lost is the number of rows that were lost to file damage. The import's record is kept even if
-	// all of its rows were lost. If the lost rows are imported again, the record lets them keep
-	// their original arrival day, so that they do not get a second privacy budget.
+	// all of its rows were lost. This lets rows that are imported again keep their original arrival
+	// day, so that they do not get a second privacy budget.
 	Lost int `json:"lost,omitempty"`
 	// Partial is true if this import read a sheet of a workbook and skipped some of its rows. Those
 	// rows were already in other imports of the same workbook.

@@ -36,8 +36,8 @@ type Policy struct {
 	// tombstone type: each owner is listed as if their erasure had been ordered but not finished.
 	// The list is never saved to disk.
 	suspended atomic.Pointer[forget.Tombstones]
-	// keepSuspended is true if suspended rows must stay hidden even when their owner is no longer
-	// listed. See Suspend.
+	// keepSuspended is true if rows that were hidden by an earlier suspension must stay hidden,
+	// even if their owner is no longer in p.suspended. See Policy.Suspend.
 	keepSuspended atomic.Bool
 
 	// lostTombstones is the error to report if Load found no intact copy of the tombstones.
@@ -114,20 +114,20 @@ func (p *Policy) UpdateTombstones(how func(forget.Tombstones) forget.Tombstones)
 }
 
 // OrderErasure stores a tombstone that blocks all rows of a row owner until the erasure is
-// finished. latest is the latest timestamp of the owner's rows.
+// finished. `latest` is the timestamp of the owner's newest row.
 func (p *Policy) OrderErasure(who forget.Person, latest int64) error {
 	return p.UpdateTombstones(func(ts forget.Tombstones) forget.Tombstones {
 		return ts.Order(who, p.Now().Unix(), latest, p.box.NewKey())
 	})
 }
 
-// Now returns the arrival time for new rows. It is never earlier than the confirmed time, which is
-// the latest time that the node trusts (see forget.Clock). Otherwise, rows that arrive before the
-// machine has set its clock would look old afterwards.
+// Now returns the arrival time for new rows. This is the current time, but never earlier than the
+// latest time that the node trusts (see forget.Clock). Without this lower bound, rows that arrive
+// before the machine has set its clock would later look old.
 func (p *Policy) Now() time.Time { return p.Arrival(p.keep.Load().Now()) }
 
-// Arrival returns the later of the now argument and the confirmed time (the latest time that the
-// node trusts).
+// Arrival returns the given time or the latest time that the node trusts (see forget.Clock),
+// whichever is later.
 func (p *Policy) Arrival(now time.Time) time.Time {
 	if confirmed := p.expiry.Load().Clock.Confirmed; now.Unix() < confirmed {
 		return time.Unix(confirmed, 0)

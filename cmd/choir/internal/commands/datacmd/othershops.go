@@ -16,13 +16,12 @@ import (
 	"choir.example/node/store"
 )
 
-// checkOtherShops prevents a command from acting on an ambiguous customer id. In a choir up
-// directory, a command without --node acts on the first shop, but the same id may belong to a
-// different customer in each shop. The check applies only in that situation, and does not modify
-// any data.
+// checkOtherShops prevents a command from acting on an ambiguous customer id. It applies only to a
+// command that runs without --node in a `choir up` directory. Such a command acts on the first
+// shop, but the same id may belong to a different customer in each shop.
 //
 // It returns an error if another shop has data for the id or cannot be searched. The error's hint
-// repeats the given command line with --node added.
+// repeats the command line with --node added. The check modifies no data.
 func checkOtherShops(
 	ctx context.Context, t *cli.Terminal, flag localnode.Flag, id, command string,
 ) error {
@@ -44,9 +43,9 @@ func checkOtherShops(
 		case found.err != nil:
 			findings = append(findings,
 				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
-		// This shop has rows without a customer id. Report them as possible matches only if the
-		// first shop has no data for the id. If the first shop does have such data, the rows
-		// probably belong to unrelated guest customers.
+		// This shop has rows without a customer id, which may belong to the customer. Report them
+		// only if the customer was not found in the first shop. Otherwise they probably belong to
+		// unrelated guests.
 		case found.ownerless && own.found == "":
 			findings = append(findings, fmt.Sprintf("shop %s has rows without a customer id, which may "+
 				"belong to this customer", shop.Name))

@@ -130,7 +130,8 @@ func (r *rowReader) readFile(path string, schema *schemas.Schema) (rows []schema
 		return nil, err
 	}
 	defer f.Close()
-	// Let the file's time zone replace the schema's, as it does in a table's first import.
+	// Use the file's time zone instead of the schema's. The first import into a table does the
+	// same.
 	how.SetsZone = true
 	if r.bad != nil {
 		how.Bad = r.bad.Of(path)

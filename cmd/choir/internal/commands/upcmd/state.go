@@ -48,9 +48,9 @@ type importState struct {
 	Rows string `json:"rows"`
 	// Read holds the format options that shops.yaml had at the time of the import.
 	Read dialects.Options `json:"read,omitzero"`
-	// File and Imported are set only if several shops share the data file, so that a filter on one
-	// column selects each shop's rows. File is the digest of the file alone. Imported lists the
-	// values of that column whose rows have been imported.
+	// File and Imported are set only if several shops share one data file. One column of that file
+	// then identifies each row's shop. File is the digest of the whole file. Imported is the filter
+	// that selects the rows imported so far.
 	File     string          `json:"file,omitempty"`
 	Imported *readers.Filter `json:"imported,omitempty"`
 	// Lost is true if the table was lost and has not yet been restored or refilled by an import.
