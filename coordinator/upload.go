@@ -78,8 +78,9 @@ func (c nodesService) canDecrypt(s *state.State, key attempt.ID) bool {
 	return r == nil || c.rounds.CanDecrypt(s, r)
 }
 
-// conflicts reports whether a node is sending a second, different update for an attempt that has
-// already accepted one from it. It returns false if this has already been recorded as an incident.
+// conflicts reports whether a different update from the same node has already been accepted in this
+// attempt. It returns false if the node's conflicting updates have already been recorded as an
+// incident.
 func conflicts(s *state.State, key attempt.ID, node string, digest state.Digest) bool {
 	r := key.In(s)
 	if r == nil || r.Incidents[node] == audit.ReasonEquivocation {

@@ -102,7 +102,8 @@ func (k *neighbours) score(i int) (sum float64) {
 	return sum
 }
 
-// best returns the index of the remaining vector with the lowest score. The first one wins a tie.
+// best returns the index of the remaining vector with the lowest Krum score. In a tie, it returns
+// the lowest index.
 func (k *neighbours) best() int {
 	best, minN := -1, 0.
 	for i, removed := range k.removed {

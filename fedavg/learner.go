@@ -44,8 +44,8 @@ func (a *Algorithm) tally(round uint64) family.Tally {
 		a.Recount)
 }
 
-// Counts reports whether, in the given training round, nodes send a tally (such as tree histograms)
-// instead of training by gradients. Rounds are numbered from 1.
+// Counts reports whether nodes send a vector of counts, such as tree histograms, instead of
+// training by gradient descent in the given training round. Rounds are numbered from 1.
 func (a *Algorithm) Counts(round uint64) bool { return a.tally(round) != nil }
 
 // ShapeIn describes the updates of a training round, without their evaluations.
@@ -55,7 +55,8 @@ func (a *Algorithm) ShapeIn(round uint64) Shape {
 	return s
 }
 
-// gradientLearner trains with the algorithm's strategy and robust rule.
+// gradientLearner implements ordinary training rounds, using the algorithm's strategy and robust
+// aggregation rule.
 type gradientLearner struct{ *Algorithm }
 
 func (g gradientLearner) shape() Shape                  { return g.Shape() }

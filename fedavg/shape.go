@@ -18,8 +18,8 @@ import (
 type Shape struct {
 	Vectors []int // length of each vector
 	Scalars int   // number of scalars
-	// Ballots is the number of votes in an update for the adaptive codec's next quantisation step
-	// sizes. The votes are stored at the end of the scalars.
+	// Ballots is the number of votes at the end of an update's scalars. The adaptive codec uses
+	// these votes to choose the next quantisation step sizes.
 	Ballots     int
 	Evaluations int // number of evaluations, at most MaxParts
 	// Task is the prediction task of the evaluated model. If it is nil, it is derived from Classes.
@@ -39,9 +39,9 @@ type Shape struct {
 	Coded bool // whether updates may be entropy-coded
 
 	Reported bool // whether evaluations may include an external trainer's own metrics
-	// Review is set if the scalars hold extra statistics about the evaluated models, such as their
-	// loss by row age. An update may omit these scalars, in which case they count as zeros. The
-	// Check method validates the scalars of a sum, given the number of updates in that sum.
+	// Review is set if an update's scalars hold extra statistics about the evaluated models, such
+	// as their loss by row age. An update may omit these scalars, which then count as zeros.
+	// Review.Check validates the scalars after the given number of updates have been summed.
 	Review interface {
 		Check(scalars []int64, updates int64) error
 	}
@@ -127,7 +127,8 @@ func (u *Update) checkScalars(s Shape) error {
 	return checkBallots(u.Scalars, s.Ballots)
 }
 
-// checkFormat rejects an encoding that the shape does not allow.
+// checkFormat returns an error if the update uses an encoding that s does not allow, such as sparse
+// vectors.
 func (u *Update) checkFormat(s Shape) error {
 	switch {
 	case u.Sparse && !s.Sparse:

@@ -17,24 +17,24 @@ import (
 // aggregator simulates how nodes encode updates and how coordinators sum them, with or without
 // secure aggregation.
 type aggregator interface {
-	// needsAllUpdates reports whether add needs all updates of a round at once.
+	// needsAllUpdates reports whether the `add` method needs all updates of a round at once.
 	needsAllUpdates() bool
-	// add returns the sum of a round's updates and their total size in bytes. The caller must not
-	// use the updates afterwards. add may also set the step sizes of the next round's quantisation
-	// grid in m. It returns secagg.ErrWrapped if a masked sum overflows.
+	// add sums a round's updates. It also returns their total size in bytes. The caller must not
+	// use the updates afterwards. The method may store the next round's quantisation step sizes in
+	// m. It returns secagg.ErrWrapped if a masked sum overflows.
 	add(m *mathRound) (sum *fedavg.Sum, sent int64, err error)
 	// dropoutStep is called for a node that drops out of a round. It returns the step of the secure
 	// aggregation protocol at which that happens, or "" if the node drops out at the start.
 	dropoutStep(seed uint64, name string) (step string)
 	// resolveGroups decides which of a round's on-time updates are included in the sum. With secure
-	// aggregation, an update is lost if too few members of its group remain. It must be safe for
-	// concurrent use.
+	// aggregation, an update is lost if too few members of its group remain. Implementations must
+	// be safe for concurrent use.
 	resolveGroups(m *participation) error
 	// roundRequirements returns the minimum cohort size and the number of attempts per round. They
 	// apply when the experiment runs real coordinators and nodes (fidelity: system).
 	roundRequirements() (minN, attempts int)
-	// formSets returns the fixed sets of nodes whose evaluations are summed together. It returns
-	// nil if evaluations may be summed over any nodes.
+	// formSets divides the nodes into fixed sets, whose evaluations are always summed together. It
+	// returns nil if the experiment needs no fixed sets.
 	formSets(validates map[string]bool) ([][]string, error)
 	// updateBytes estimates the size of an update before any update has been computed.
 	updateBytes() int64

@@ -197,9 +197,8 @@ func (b *testbed) sending(name string, round uint64, payload []byte) {
 	}
 }
 
-// missing checks whether the Byzantine nodes have the given nodes' updates for a round, which they
-// need for their attack. It returns the nodes whose updates are missing. It returns nil if a later
-// round has opened.
+// missing returns those of the given nodes whose updates for a round the Byzantine nodes still need
+// for their attack. It returns nil if a later round has opened.
 func (b *testbed) missing(round int, nodes []string) (missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

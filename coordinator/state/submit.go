@@ -71,8 +71,8 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
 		return err
 	}
-	// Commands from older versions of choir have no prices. They recorded no date, so replaying
-	// them must not record one either.
+	// Commands from older versions of choir have no privacy costs (c.Prices). Those versions
+	// recorded no date for a submission, so replaying their commands must not record one either.
 	if c.Prices != nil {
 		t.recordDate(c.TimeMs)
 	}
@@ -80,8 +80,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
 		return err
 	}
-	// A job with statistics starts from an existing model, so log that model now. For other jobs,
-	// the first round's audit record names the initial model.
+	// A job that is submitted with column statistics starts from an existing model, so record that
+	// model in the audit log now. For other jobs, the first round's audit record names the initial
+	// model.
 	if !statistics.IsZero() {
 		t.record(&audit.StartModel{Job: c.Spec.Name, Blob: model, Model: c.Spec.Start.GetModel(),
 			Version: c.Spec.Start.GetVersion(), By: c.By})
@@ -105,8 +106,8 @@ func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics 
 	if model, err = digest("start_model", spec.StartModel); err != nil {
 		return model, statistics, err
 	}
-	// The job has a starting model but no column statistics, which only a job with an external
-	// trainer may have. If the job needs statistics, its first round collects them.
+	// The job has a starting model but no column statistics. This is allowed only with an external
+	// trainer. If the job needs statistics, its first round collects them.
 	if spec.Start == nil && len(spec.StartStatistics) == 0 {
 		bare := capability.Part{Key: "start_model", Name: "start_model without start_statistics",
 			Needs: capability.Trainer}

@@ -78,8 +78,8 @@ func New(records []audit.Record, cfg Config) *Report {
 		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	// The loop above notes the policy only for records in the report's date range. Note it here
-	// too, in case that range contains no records.
+	// Record the privacy policy in the report. The loop above has not done so if the report's date
+	// range contains no log records.
 	r.OutsideRounds.recordPolicy()
 	r.addNodes()
 	r.addOrders(records[:end])
@@ -201,8 +201,8 @@ func (r *builder) readJob(record audit.Record) {
 			"all rounds up to round %d",
 			len(x.Nodes), x.To)
 	case *audit.Released:
-		// A person's action produced this release, which means that it is a rollback. Report that
-		// action instead of a new release.
+		// This release resulted from a person's action, so it is a rollback. Report the action
+		// instead of a new release.
 		if r.act.Text != "" {
 			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
 			break

@@ -25,8 +25,8 @@ var ErrLost = errors.New("is damaged or missing, and has no intact spare copy")
 // have to exist. Calls for the same file must not be concurrent.
 type Mirrored struct {
 	Dir string // the node's directory
-	// Name is the file's path relative to Dir. Its last element is authenticated with the encrypted
-	// contents, so that one file cannot be substituted for another.
+	// Name is the file's path relative to Dir. The encryption also authenticates the file's base
+	// name, so that one file cannot be substituted for another.
 	Name string
 	Box  *seal.Box
 	// Check validates the contents of an unencrypted file. It is used if Box is nil.

@@ -1,9 +1,9 @@
 package kernel
 
-// panelTile is an assembly kernel that multiplies a few rows of matrix a by one panel (a narrow
-// group of columns) of matrix b. Each result is a sum of k products. While it works, the kernel
-// prefetches the memory that starts at ahead, one float for every two floats that it reads from b.
-// Strides are in bytes. flags is a combination of flagAdd, flagScale, flagReLU and flagBias.
+// panelTile is an assembly kernel that multiplies a few rows of matrix `a` by one panel (a narrow
+// group of columns) of matrix `b`. Each result is a sum of k products. The kernel also prefetches
+// memory from the address `ahead`, one float for every two that it reads from `b`. Strides are in
+// bytes. `flags` is a combination of flagAdd, flagScale, flagReLU and flagBias.
 type panelTile func(dst *float32, dstStride int, a *float32, aRow int, b, ahead *float32, k int,
 	alpha float32, bias *float32, flags int)
 

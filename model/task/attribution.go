@@ -35,8 +35,8 @@ func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 }
 
 // occlusionReasons returns the columns that contributed most to each row's prediction. To measure a
-// column's contribution, it replaces the column's features with the neutral values in blank and
-// predicts again.
+// column's contribution, it replaces the column's features with neutral values (taken from `blank`)
+// and predicts again.
 func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []float32) Tensor {
 	// Only the first s.Classes() outputs of each row are used. Any further outputs are the bounds
 	// of a prediction interval.

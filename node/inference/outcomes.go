@@ -20,13 +20,14 @@ type outcome struct {
 	labels []any
 }
 
-// outcomes combines the feedback's labels with a prediction's input rows, which must already be
-// converted to the table's schema. It skips rows whose outcome is not known yet, so their values
-// are not added to the table's schema.
+// outcomes pairs the feedback's labels with a prediction's input rows. The rows must already be
+// converted to the table's schema. Rows whose outcome is not known yet are skipped, so they do not
+// extend the schema with new values.
 func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome, error) {
 	own := sent.growth.Schema()
-	// The feedback may apply to just one of the prediction's rows. first is the index in rows at
-	// which it starts, and number is that row's position in the original request, counted from 1.
+	// The feedback applies either to all of the prediction's rows or to just one. `first` is the
+	// index in `rows` of the first row that it applies to. `number` is that row's position in the
+	// original request, counted from 1.
 	first, number := 0, max(f.Row, 1)
 	switch alone := sent.p.resent && len(rows) == 1; {
 	case f.Row < 0 || f.Row > maxRows || f.Row > len(rows) && !alone:

@@ -9,12 +9,12 @@ import (
 )
 
 // Account tracks the privacy budget that each node has spent in one job. Adding a cost to a node's
-// spent budget is called charging the node. Entry is the one-time cost of the statistics round,
-// called the entry cost. Round is the cost of one training round.
+// spent budget is called charging the node. `Entry` is the one-time cost of the statistics round,
+// and `Round` is the cost of one training round.
 //
-// The limit on what a row can spend is fixed in advance: it is the entry cost plus the cost of the
-// maximum number of rounds (the Most field). The job's own epsilon may therefore be computed at
-// whichever Rényi order gives the lowest value.
+// A row can spend at most the cost of the statistics round plus that of `Most` training rounds.
+// Because this limit is fixed in advance, the job's own epsilon may be computed at whichever Rényi
+// order gives the lowest value.
 type Account struct {
 	Entry, Round dp.Price
 	// Most is the maximum number of training rounds that may use a row without exceeding the job's
@@ -24,16 +24,16 @@ type Account struct {
 	// omits nodes that have not been charged in this job.
 	Paid map[string]Paid `json:",omitempty"`
 	// Shared is true if each node adds only a share of the job's noise. In such a job, every
-	// attempt at a round draws fresh noise and spends privacy budget. The cost in the Round field
-	// assumes that only the node's own share of the noise protects it. The recorded spending and
+	// attempt at a round draws fresh noise and spends privacy budget. The cost of a round
+	// (Account.Round) counts only the noise that the node itself adds. The recorded spending and
 	// the federation's cap on epsilon therefore hold even if no other node is honest.
 	Shared bool `json:",omitempty"`
 
 	// Window is the number of days of rows that a round reads, ending with the day of the round. 0
 	// means that a round reads all rows.
 	Window int `json:",omitempty"`
-	// Days breaks each node's spending down by the day on which its rows arrived, keyed by node
-	// name. It is used only if Window > 0, and then has the same keys as Paid.
+	// Days maps a node's name to its spent privacy budget, broken down by the day on which the rows
+	// arrived. It is used only if Window > 0. It then lists the same nodes as the `Paid` map.
 	Days map[string]*Days `json:",omitempty"`
 	// Renews is true if the job's terms were updated to allow the statistics round to run again.
 	Renews bool `json:",omitempty"`
@@ -53,11 +53,12 @@ type Paid struct {
 // Days tracks a node's spent privacy budget in a job that reads only the rows of recent days. The
 // rows of each day have their own counts. Nodes with identical counts may share one Days value.
 type Days struct {
-	// Entry is 1 for each day whose rows have been charged for the statistics round.
+	// Entry holds a count for each day. The count is 1 if that day's rows have spent privacy budget
+	// on the statistics round.
 	Entry  dp.Counts `json:",omitzero"`
 	Rounds dp.Counts `json:",omitzero"`
-	// Last is the day on which the node last spent privacy budget on a round (Paid.Last). Another
-	// attempt at that round is charged again if it opens on a different day.
+	// Last is the day of the most recent round on which the node spent privacy budget. If that
+	// round is retried on a different day, the node spends budget on it again.
 	Last dp.Day `json:",omitempty"`
 }
 
@@ -100,14 +101,14 @@ func (a *Account) Of(node string) (paid dp.Account) {
 	return paid
 }
 
-// Epsilon returns the highest epsilon that any row of any node has spent in this job. The entry and
-// round arguments are the costs of the statistics round and of one training round. Pass a.Entry and
-// a.Round for the worst case. If nodes share the noise, pass the lower costs to get the epsilon
-// that applies when the other nodes are honest.
+// Epsilon returns the highest epsilon that any row of any node has spent in this job. `entry` is
+// the privacy cost of the statistics round, and `round` is that of one training round. Pass a.Entry
+// and a.Round for the worst case. If each node adds only a share of the noise, the costs are lower
+// when the other nodes are honest. Pass those lower costs to get the epsilon for that case.
 func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
-	// Find the highest number of training rounds that any row has been charged for (others). Also
-	// find that number among only the rows that were charged for the statistics round too
-	// (entered). entered stays -1 if there are no such rows.
+	// `others` is the highest number of training rounds that any row has been charged for.
+	// `entered` is the same maximum over only the rows that were also charged for the statistics
+	// round, or -1 if there are no such rows.
 	entered, others := int64(-1), int64(0)
 	for node, p := range a.Paid {
 		others = max(others, p.Rounds)
@@ -140,9 +141,9 @@ func (a *Account) nodeAccount(node string) nodeAccount {
 	return nodeAccount{p, entered, a.Days[node]}
 }
 
-// bill is the privacy cost that one log record adds to a node's rows from a range of days. It
-// consists of a number of training rounds and, if entry is true, the statistics round. The rows of
-// a day are charged the cost of the statistics round only once.
+// bill is the privacy cost that one audit log record adds to a node's rows from a range of days.
+// The cost covers a number of training rounds. If `entry` is true, it also covers the statistics
+// round, which is charged only once for each day's rows.
 type bill struct {
 	window dp.Window
 	entry  bool
@@ -169,9 +170,10 @@ func (r *RoundOpened) priced() pricedRound {
 }
 
 // attemptBill returns the privacy cost of one attempt at a round for one node. A repeated attempt
-// normally costs nothing, because the node resends the same bytes. There are two exceptions. A job
-// with shared noise draws fresh noise for each attempt. A job with a window reads different rows if
-// the attempt opens on a new day.
+// normally costs nothing, because the node resends the same bytes. There are two exceptions:
+//
+//   - In a job with shared noise, each attempt draws fresh noise.
+//   - In a job that reads only recent days, an attempt on a new day reads different rows.
 func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
 	again := s.entered && round.number == s.Last
@@ -188,10 +190,10 @@ func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill
 	return b
 }
 
-// entryInRounds returns a number of training rounds that costs at least as much privacy budget as
-// the statistics round, at every Rényi order. If a day's rows are used for statistics a second
-// time, they are charged this number of training rounds. The job's limit on rounds (a.Most) then
-// also limits repeated statistics.
+// entryInRounds expresses the privacy cost of the statistics round as a number of training rounds.
+// It rounds up, so that these rounds cost at least as much at every Rényi order. Rows that are used
+// for statistics a second time are charged this number of rounds. The job's limit on rounds
+// (a.Most) thus also limits repeated statistics.
 func (a *Account) entryInRounds() (n int64) {
 	for i, round := range a.Round {
 		n = max(n, min(a.Entry[i]/max(round, 1), maxRounds)+1)
@@ -205,9 +207,9 @@ func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	switch {
 	case a.Window == 0:
 		return s.Rounds+b.rounds > a.Most ||
-			// The statistics round is also rejected if the node has no budget left for training.
-			// This happens when a restore from a backup charged all planned rounds before the job
-			// started.
+			// Also reject the statistics round if the node has no privacy budget left for training.
+			// This can happen even before the job starts, because a restore from a backup counts
+			// all planned rounds as spent.
 			round == 0 && s.Rounds >= max(a.Most, 1)
 	case s.days == nil:
 		return b.rounds > a.Most
@@ -215,12 +217,11 @@ func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	return s.days.Rounds.Most(b.window)+b.rounds > a.Most
 }
 
-// pay charges the given privacy costs to a node. It adds them to the node's total over all jobs,
-// and returns the node's updated account for this job. No row is charged for more than the job's
-// maximum number of rounds (a.Most), because no more rounds can have run.
+// pay charges the given privacy costs to a node, and returns the node's updated account for this
+// job. It also adds the costs to `total`, the node's spending over all jobs. No row is charged for
+// more than the job's maximum number of rounds (a.Most), because no more rounds can have run.
 //
-// pay modifies the total argument and s.days in place, so they must not be shared with another
-// node.
+// `total` and s.days are modified in place, so they must not be shared with another node.
 func (a *Account) pay(s nodeAccount, total *dp.Account, bills ...bill) nodeAccount {
 	for _, b := range bills {
 		if a.Window > 0 {
@@ -263,9 +264,10 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 }
 
 // writeOffBills returns the privacy costs to charge a node after the coordinators were restored
-// from a backup. The records of the given days are lost, so it assumes that every possible round
-// ran on those days. Each row is charged for the remainder of the job's current run, and for every
-// further run that could have read the row. Rows that arrived after those days are not charged.
+// from a backup. The records of the given days are lost, so writeOffBills assumes that every
+// possible round ran on those days. Each row is charged for the rest of the job's current run, and
+// for every further run that could have read the row. Rows that arrived after those days are not
+// charged.
 func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
 	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
 	// With shared noise, every attempt spends privacy budget. The restore may have lost any number
@@ -288,9 +290,9 @@ func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (b
 		runs := min(int64(mechanism.MaxRunsPerRow(int(reading), every)), maxRounds)
 		b := bill{dp.Window{From: d, To: d + 1}, entry,
 			rest + reading*daily + runs*int64(min(r.EveryRounds, maxRounds))}
-		// The rows of day d were inside the job's window only on days whose records are lost. The
-		// following days for which this is also true have the same cost, so one bill covers them
-		// all.
+		// The records are lost for every day on which the job could have read the rows of day d.
+		// The same may be true for the rows of the following days. All these rows have the same
+		// privacy cost, so they share one bill.
 		if reading == int64(a.Window) {
 			d = days.To - dp.Day(a.Window)
 			b.window.To = d + 1

@@ -20,7 +20,7 @@ const (
 	// coordinators were restored from a backup. The root key signed that restore.
 	VerdictRestored = "restored"
 	VerdictFork     = "fork" // the coordinators signed two conflicting histories
-	// VerdictBehind means that the log head that was given as the older one is ahead of the log.
+	// VerdictBehind means that the supposedly older log head is in fact newer than the log.
 	VerdictBehind = "behind"
 )
 
@@ -91,8 +91,8 @@ type logSummary struct {
 	restores        []*Restored
 }
 
-// coordinatorSet lists the coordinators of the federation at one point in its history. The from
-// field is the index of the log record that established this membership.
+// coordinatorSet lists the coordinators of the federation at one point in its history. `from` is
+// the index of the log record that established this membership.
 type coordinatorSet struct {
 	from uint64
 	keys map[string]string // public keys by coordinator name
@@ -208,9 +208,8 @@ func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
 }
 
 // explainDifference decides whether two logs diverge because of a restore from a backup or because
-// of a fork. The at argument is the index of the first record that differs. The cause is a restore
-// if one log has a Restored record at that index, and that log's last restore is newer than the
-// other log's. Any other difference is a fork.
+// of a fork. `at` is the index of the first record that differs. The cause is a restore if the log
+// with the more recent restore has a Restored record at that index. Otherwise the cause is a fork.
 func (l *logSummary) explainDifference(old *logSummary, at uint64) Comparison {
 	size := old.log.Size()
 	if r := l.restoreAt(at); r != nil && l.lastRestore() > old.lastRestore() {
@@ -296,9 +295,9 @@ func (l *logSummary) checkKept(k KeptHead) (err error) {
 }
 
 // restoreThatLost returns the first restore from a backup that discarded records covered by the
-// saved log head, or nil if there is none. A restore can explain missing records only if the head
-// was signed before the restore. A restore is therefore ignored if any signer of the head was a
-// coordinator after that restore.
+// saved log head k. It returns nil if there is none. It skips a restore if one of the head's
+// signers was still a coordinator afterwards. In that case the head may have been signed after the
+// restore, so the restore cannot explain the missing records.
 func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	for _, r := range l.restores {
 		later := func(c coordinatorSet) bool { return c.from >= r.Records && c.signers(k.Head) > 0 }

@@ -50,8 +50,8 @@ func (r *Withdrawn) Sign(key ed25519.PrivateKey) {
 	r.Signature = seal.Sign(key, domainWithdrawal, r.message())
 }
 
-// Check verifies that the named node of this federation signed the withdrawal. key is that node's
-// key, or nil if the node never enrolled.
+// Check verifies that the withdrawal belongs to the given federation and was signed by the node
+// that it names. `key` is that node's public key, or nil if the node never enrolled.
 func (r *Withdrawn) Check(cluster string, key []byte) error {
 	if r.Cluster != cluster || !seal.Verify(key, domainWithdrawal, r.message(), r.Signature) {
 		return fmt.Errorf("node %.64q is not enrolled with the key that signed its withdrawal", r.Node)

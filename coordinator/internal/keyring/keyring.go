@@ -126,8 +126,8 @@ func (r *Keyring) write(k *seal.EpochKey) error {
 }
 
 // Rotate creates the next epoch key. The key's number (its epoch) is based on the Unix time in
-// seconds. If a coordinator is removed and a new one takes its name, the new coordinator therefore
-// does not reuse the old one's key numbers.
+// seconds. This prevents a new coordinator from reusing the key numbers of a removed coordinator
+// that had the same name.
 func (r *Keyring) Rotate() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -25,16 +25,16 @@ type maskingReports struct {
 type stepReport struct {
 	*choirv1.MaskingReport
 	began time.Time // when the step started
-	// validates records whether each node has validation rows. A node reports this together with
-	// its keys at the start of a masked round.
+	// `validates` maps each node's name to whether the node has validation rows. A node reports
+	// this together with its public keys at the start of a masked round.
 	validates map[string]bool
-	// The Evaluations field of the report explains why a round had no evaluation. silenced is true
-	// if the cause was that participating nodes sent no evaluation, rather than that nodes were
-	// missing. Such an explanation stays in the status until the next training round.
+	// `silenced` is true if a round had no evaluation because participating nodes sent none, and
+	// not because nodes were missing. The explanation (MaskingReport.Evaluations) then stays in the
+	// job's status until the next training round.
 	silenced bool
 }
 
-// edit calls the change callback with a job's status report, while holding the lock. The callback
+// edit passes a job's status report to the function `change`, while holding the lock. That function
 // must replace slices rather than modify them in place, because readers may still use them.
 func (m *maskingReports) edit(job string, change func(*stepReport)) {
 	m.mu.Lock()

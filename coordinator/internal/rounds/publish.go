@@ -36,8 +36,9 @@ func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Varian
 	return append(out, &choirv1.Variant{Name: state.VariantFloat32, Blob: j.Served[:]}), nil
 }
 
-// withBest appends the variants of the best round's model to out, which holds the variants of the
-// last round's model. It appends nothing unless the job is set to release its best round.
+// withBest appends the variants of the best round's model to `out`, which already holds the
+// variants of the last round's model. It does so only if the job is configured to release its best
+// round.
 func (rs *Rounds) withBest(
 	ctx context.Context, p *ParsedJob, j *state.Job, out []*choirv1.Variant,
 ) ([]*choirv1.Variant, error) {
@@ -49,9 +50,9 @@ func (rs *Rounds) withBest(
 		return nil, err
 	}
 	for i := range best {
-		// If the best and the last round produce an identical variant, for example after
-		// quantisation, their models are treated as equally good. Omit the best round's model,
-		// because the state machine rejects duplicate candidates.
+		// The best and the last round may produce an identical variant, for example after
+		// quantisation. The state machine rejects duplicate candidates, so treat the two models as
+		// equally good and omit the best round's model.
 		if bytes.Equal(best[i].Blob, out[i].Blob) {
 			return out, nil
 		}
@@ -59,10 +60,10 @@ func (rs *Rounds) withBest(
 	return append(out, best...), nil
 }
 
-// publish commits the release of a job whose rounds have all closed. Only digests and sums go into
-// the Raft log; the state machine uses exact integer arithmetic to decide whether each variant
-// passes its quality gate. The spent argument explains why a private job is ending early, and is
-// empty otherwise.
+// publish commits the release of a job whose rounds have all closed. It writes only digests and
+// sums to the Raft log. From these, the state machine decides in exact integer arithmetic whether
+// each variant passes its quality gate. If a private job is ending early, `spent` gives the reason;
+// otherwise it is empty.
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
 	s := rs.Replica.State()
 	j := s.Jobs[job]

@@ -74,23 +74,23 @@ func nextRoundKind(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind,
 type availability struct {
 	eligible int
 	present  int
-	// The free field counts the online nodes that have enough budget left, even after subtracting
+	// `free` counts the online nodes that have enough privacy budget left, even after subtracting
 	// what open rounds have reserved.
 	free int
-	// The reserved field counts the online nodes that have budget left, but all of it is reserved
-	// by open rounds.
+	// `reserved` counts the online nodes whose remaining privacy budget is all reserved by open
+	// rounds.
 	reserved int
 	resting  int // nodes that are not accepting tasks, e.g. outside their training hours
-	// The busyElsewhere field counts the nodes that are not polling and still owe an update to
-	// another job's open round.
+	// busyElsewhere counts the nodes that are not polling, and from which another job's open round
+	// still expects an update.
 	busyElsewhere int
-	// The late field counts the nodes that are still working on an earlier round of this job. They
-	// cannot accept a new task yet, so the present field excludes them.
+	// `late` counts the nodes that are still working on an earlier round of this job. They cannot
+	// accept a new task yet, so they are not counted in `present`.
 	late    int
 	leftOut int // nodes that are online but cannot participate
 	seen    int // eligible nodes that were seen recently
-	// The preparing field counts the nodes in leftOut that are only temporarily unable to
-	// participate, because they are still fetching a text encoder or encoding their texts.
+	// `preparing` counts the online nodes that cannot participate yet, because they are still
+	// fetching a text encoder or encoding their texts. These nodes are also counted in `leftOut`.
 	preparing int
 
 	// These sets name the other jobs that have reserved the nodes' budgets or are keeping the nodes
@@ -98,8 +98,8 @@ type availability struct {
 	reservingJobs, busyJobs map[string]bool
 }
 
-// countAvailability counts the nodes for a job's next round and finds the other jobs whose open
-// rounds use them.
+// countAvailability counts how many nodes are available for a job's next round, and how many are
+// not. It also finds the other jobs whose open rounds occupy some of these nodes.
 func countAvailability(
 	s *state.State, job string, spec *choirv1.JobSpec, kind choirv1.RoundKind, all presence.Statuses,
 ) availability {
@@ -143,9 +143,9 @@ func countAvailability(
 	return a
 }
 
-// working returns a text to append to a message about missing nodes, such as ", not accepting
-// tasks: 2". The text gives the numbers of nodes that are busy with other jobs, not accepting
-// tasks, or still working on an earlier round.
+// working returns a suffix for a message about missing nodes, such as ", not accepting tasks: 2".
+// The suffix says how many nodes are busy with other jobs, not accepting tasks, or still working on
+// an earlier round.
 func (a *availability) working() string {
 	text := ""
 	if a.busyElsewhere > 0 {
@@ -181,9 +181,9 @@ func reserves(node string) func(*state.Round) bool {
 	}
 }
 
-// addCompetingJobs finds the other jobs that compete with the named job for a node. A job competes
-// if the matches predicate is true for its active round. addCompetingJobs adds the names of these
-// jobs to the given set, and reports whether it found any.
+// addCompetingJobs finds the other jobs that compete with the named job for a node, and adds their
+// names to the set `to`. A job competes if `matches` returns true for its active round. The result
+// is true if there is any such job.
 func addCompetingJobs(
 	s *state.State, job string, to map[string]bool, matches func(*state.Round) bool,
 ) (any bool) {

@@ -12,7 +12,7 @@ import (
 // This file measures how well a single column predicts the label on the sampled rows.
 
 // target holds the label of each sampled row as a vector with one non-zero entry. A class is
-// one-hot encoded, and a numeric label is stored as its normalised rank at index 0.
+// one-hot encoded. For a numeric label, entry 0 holds the label's normalised rank.
 type target struct {
 	// class holds, for each row, the index of the label vector's non-zero entry. The index is -1 if
 	// the row has no label.
@@ -70,9 +70,9 @@ func wordGroups(words []string) []int {
 	return groups
 }
 
-// numberGroups bins the numbers and returns the bin of each. Bins are small, so that a threshold
-// effect is detected even if it affects few rows. A frequent number gets its own bin, and missing
-// values are bin 0.
+// numberGroups sorts the numbers into bins and returns each number's bin. The bins are small, so
+// that a jump in the label is detected even if it affects few rows. A frequent number gets its own
+// bin, and missing values go in bin 0.
 func numberGroups(numbers []float64) []int {
 	sorted := sortedNumbers(numbers)
 	size := min(max(len(sorted)/20, 2), 10)
@@ -124,14 +124,14 @@ func (t *target) explainedBy(p *profile) float64 {
 	return max(t.explained(present, .1), t.explained(groups, .1), t.explained(groups, 10))
 }
 
-// explained returns the fraction of variance explained by leave-one-out target encoding. Each row
-// is predicted by the mean label of the other rows in its group, so a column of unique values
-// explains nothing. Group means are smoothed towards the overall mean. The prior argument is the
-// weight of the overall mean, as a number of rows.
+// explained returns the fraction of the label's variance that leave-one-out target encoding
+// explains. Each row is predicted by the mean label of the other rows in its group, so a column of
+// unique values explains nothing. Group means are smoothed towards the overall mean, which has the
+// weight of `prior` rows.
 func (t *target) explained(groups []int, prior float64) float64 {
 	// A group summarises the rows that share a value or bin. Let S be the sum of their label
-	// vectors. Then square is the dot product of S with itself, and overlap is the dot product of S
-	// with the mean label vector of all rows.
+	// vectors, and M the mean label vector of all rows. `square` is the dot product S·S, and
+	// `overlap` is S·M.
 	type group struct{ rows, square, overlap float64 }
 	all, sums, meanSquare := make([]group, len(groups)+1), map[[2]int]float64{}, 0.
 	for _, sum := range t.sums {
@@ -197,8 +197,8 @@ func (t *target) jumps(numbers []float64) bool {
 func jagged(levels []level) bool {
 	const (
 		minRows = 10
-		// A peak or dip must differ from both neighbours by this many standard errors. About 1 % of
-		// values do so at random.
+		// A value is a peak or a dip only if its mean label differs from those of both neighbouring
+		// values by this many standard errors. About 1 % of values pass this test by chance.
 		margin = 2
 	)
 	levels = slices.DeleteFunc(levels, func(l level) bool { return l.rows < minRows })

@@ -75,7 +75,8 @@ func ReadTable(name string) (*Table, error) {
 	return t, nil
 }
 
-// byLength orders integers without leading zeros numerically, and other strings lexically.
+// byLength compares two strings for sorting. Integers are compared by value, provided that they
+// have no leading zeros. Other strings are compared lexically.
 func byLength(a, b string) int {
 	if a[0] <= '9' && len(a) != len(b) {
 		return len(a) - len(b)

@@ -64,7 +64,8 @@ func countIn(histogram []int64, x float32) {
 	}
 }
 
-// shiftOf returns the number of low key bits that vary within one cell of the given level.
+// shiftOf returns the number of low bits by which the keys in one histogram cell can differ, at the
+// given level. A key is an integer that encodes a value and sorts in the same order.
 func shiftOf(level int) int { return 24 - 4*level }
 
 // checkHistogram returns an error if the histogram is inconsistent with itself or with the given
@@ -85,9 +86,9 @@ func checkHistogram(histogram []int64, values int64) error {
 		return fmt.Errorf("the histogram has %d values; expected %d", total, values)
 	}
 	for at := wholes + levelLen; at < histogramLen; at += levelLen {
-		// Each level subdivides the cells of the previous level, so the cell numbers of the two
-		// levels have 4 bits in common. For each value of these bits, surplus is the difference
-		// between the two levels' counts.
+		// Check that adjacent levels agree. Each level subdivides the cells of the previous level,
+		// so the low 4 bits of a cell's counter index become the high 4 bits for its subcells. For
+		// each value of these bits, `surplus` is the difference between the two levels' counts.
 		var surplus [16]int64
 		for i := range levelLen {
 			surplus[i/16] += histogram[at+i]

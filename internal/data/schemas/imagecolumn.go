@@ -95,9 +95,9 @@ func (c *Column) checkPixels(values []float64) error {
 	return nil
 }
 
-// imageFeatures writes the pixels of row k, scaled to [0, 1], to x[k*width:]. The packed image
-// starts at row[from]. The result is bit-identical to that for an image stored as one numeric
-// column per pixel.
+// imageFeatures unpacks each row's image and scales its pixels to [0, 1]. The image of row k is
+// read from rows[k][from:] and written to x[k*width:]. The result is bit-identical to that for an
+// image stored as one numeric column per pixel.
 func (c *Column) imageFeatures(rows []Row, from int, x []float32, width int) {
 	for k, row := range rows {
 		imagefile.Unpack(row[from:from+c.values()], x[k*width:][:pixelsOf(c.Shape)], 1./255)

@@ -23,16 +23,17 @@ type histogram struct {
 // bin summarises the numbers that fall in one interval of the logarithmic histogram.
 type bin struct {
 	n, whole int
-	// runs counts the numbers that differ from the previous number in the file. Consecutive lines
-	// of one sales order often repeat a value, and so count only once.
+	// `runs` counts the numbers in this bin that differ from the preceding number in the file. A
+	// value that is repeated on consecutive lines, as often happens within one sales order, counts
+	// only once.
 	runs   int
 	line   int                  // line of the first number
-	values [minDistinct]float64 // the first distinct values, padded with 0
+	values [minDistinct]float64 // the first few distinct numbers in this bin; unused elements are 0
 }
 
-// minDistinct is the number of distinct values that outliers must have before they count as more
-// than one event. Counting rows would not work, because one expensive product or one day's rainfall
-// repeats the same value in many rows.
+// minDistinct is the minimum number of distinct values for outliers to count as more than an
+// isolated event. Values are counted instead of rows, because a single event can put the same value
+// in many rows. Examples are one expensive product or one day's rainfall.
 const minDistinct = 3
 
 // stepOf returns the position (step) of a positive number on the histogram's logarithmic scale,
@@ -95,25 +96,26 @@ func (b *bin) addDistinct(line int, x float64) {
 	}
 }
 
-// cusum detects a shift: a line from which a column's numbers stay larger, or stay smaller, until
-// the end of the file. It implements Page's CUSUM test (Continuous inspection schemes, 1954). The
-// reference level is the mean of the numbers before that line.
+// cusum detects a shift in a column's scale: from some line to the end of the file, the numbers are
+// consistently larger or consistently smaller than before. It implements Page's CUSUM test
+// (Continuous inspection schemes, 1954). The test's reference level is the mean of the numbers
+// before that line.
 type cusum struct {
 	excess float64 // excess is the CUSUM statistic. It is 0 while no shift in scale is in progress.
 	peak   float64 // peak is the largest CUSUM statistic reached during the current shift in scale.
-	// The field ended is the largest CUSUM statistic reached by any earlier shift that did not
-	// last.
+	// `ended` is the largest CUSUM statistic reached by an earlier, temporary shift in scale.
 	ended float64
 	// mean is the mean logarithmic bin position (step) of the numbers before the shift in scale.
 	mean float64
 	line int // line on which the shift in scale started
-	// n counts the numbers before the shift in scale, and sum adds up their logarithmic bin
-	// positions.
+	// `n` is the count of the numbers before the shift in scale. `sum` is the sum of their
+	// positions on the histogram's logarithmic scale.
 	n, sum int
 }
 
-// halfJumpSteps is half the number of logarithmic histogram bins that span a factor of 100. A
-// number counts towards a shift in scale only if it is further than this from the mean.
+// halfJumpSteps is a distance on the logarithmic histogram, in bins. It is half the distance
+// between a number and 100 times that number. Only numbers that are further than this from the mean
+// are evidence that the column's scale has changed.
 const halfJumpSteps = 6.5
 
 func (h *cusum) observe(s *histogram, line, step, sign int) {
@@ -136,15 +138,15 @@ type summary struct {
 	runs     int
 	values   []float64 // distinct values, at most minDistinct per bin
 	line     int       // first line of the file with a number in these bins
-	median   int       // median of the numbers' logarithmic bin positions (steps)
+	median   int       // median position of the numbers on the histogram's logarithmic scale
 	// mean is the mean of the numbers' logarithmic bin positions, and square is the sum of their
 	// squared deviations from that mean.
 	mean, square float64
 }
 
-// tail summarises one end of the histogram. If sign is 1, it covers the bins with step >= from,
-// where a step is a bin's position on the logarithmic scale. If sign is -1, it covers the bins with
-// step <= from.
+// tail summarises one end of the histogram, starting at the position `from` on its logarithmic
+// scale. If `sign` is 1, it covers the bins at or above that position. If `sign` is -1, it covers
+// those at or below it.
 func (s *histogram) tail(from, sign int) (g summary) {
 	var sum, squares float64
 	for i, b := range s.bins {
@@ -178,9 +180,9 @@ func (s *histogram) tail(from, sign int) (g summary) {
 
 func (s *histogram) all() summary { return s.tail(s.first, 1) }
 
-// share returns the fraction of the column's numbers that g covers. The total includes zeros.
-// Otherwise the fraction of large numbers would rise when small numbers become 0, and this would be
-// mistaken for a change of unit.
+// share returns the fraction of the column's numbers that the summary g covers. The denominator
+// includes zeros. If it did not, the fraction of large numbers would rise whenever small numbers
+// become 0, which would be mistaken for a change of unit.
 func (s *histogram) share(g summary) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
 
 // top returns the position (step) of the highest bin on the logarithmic scale.

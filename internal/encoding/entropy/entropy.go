@@ -46,8 +46,8 @@ func bitsOf[T int32 | int64]() int {
 // scratch holds the temporary lists for one block. It is allocated on the stack.
 type scratch struct {
 	runs, values [Block]uint64
-	// nested is space for the sparse code, which encodes a list as two shorter lists, recursively.
-	// Each of those lists is at most a third as long as the list that it comes from.
+	// `nested` is working space for encoding a sparse list. Such a list is encoded recursively as
+	// two shorter lists, each at most a third as long as the original.
 	nested [Block + 32]uint64
 }
 
@@ -85,9 +85,9 @@ func appendBlock[T int32 | int64](dst []byte, v []T, s *scratch) []byte {
 	return w.close()
 }
 
-// splitRuns stores the non-zero integers of v in values, and the length of the run of zeros before
-// each in runs. It returns the number n of non-zero integers. It may also overwrite runs[n] if n <
-// len(v).
+// splitRuns stores the non-zero integers of v in `values`. For each of them, it stores the number
+// of zeros directly before it in `runs`. It returns n, the number of non-zero integers. If n <
+// len(v), it may also overwrite runs[n].
 func splitRuns[T int32 | int64 | uint64](v []T, runs, values []uint64) (n int) {
 	i := 0
 	// Record the positions of the non-zero integers, four at a time. The loop avoids testing them
@@ -163,8 +163,8 @@ func joinRuns[T int32 | int64](dst []T, runs, values []uint64, signs *[Block / 3
 			return false
 		}
 		minus := uint64(signs[uint(i)/32%(Block/32)] >> (uint(i) % 32) & 1)
-		// values[i] is the magnitude minus one. So x is the integer itself if it is positive, and
-		// its bitwise complement if it is negative.
+		// values[i] is the decoded integer's magnitude minus one. For a positive integer, x is the
+		// integer itself. For a negative integer, x is its bitwise complement.
 		x := values[i] + 1 - minus
 		union |= x
 		dst[at] = T(x ^ -minus)

@@ -20,8 +20,8 @@ const maxLoss = 1 << 20
 const (
 	minRelativeRise = .01  // fraction of the loss; equivalent to a 0.5% increase in RMSE
 	minEntropyRise  = 1e-4 // for cross entropy, in nats
-	// minSquaredErrorRise applies to numeric labels, in units of the label's variance. Smaller
-	// differences are beyond the precision of float32.
+	// minSquaredErrorRise is the smallest increase in squared error that counts as worse, as a
+	// fraction of the label's variance. Smaller differences are beyond the precision of float32.
 	minSquaredErrorRise = 1e-12
 )
 
@@ -36,8 +36,8 @@ type Loss struct {
 	// unit is the standard deviation by which the errors of a numeric label are divided. It is 0
 	// for other labels.
 	unit float64
-	// adapter is set only if the model was trained with a different schema from that of the rows.
-	// It converts between the two schemas, and the predictor field then points to it too.
+	// adapter converts between the schema of the rows and the schema that the model was trained
+	// with. It is nil if the two are the same. If it is set, it also serves as l.predictor.
 	adapter *schemaAdapter
 
 	x, y, out, probabilities []float32
@@ -45,8 +45,8 @@ type Loss struct {
 
 // NewLoss returns a Loss for the model m, whose outputs are computed by p. The model must have a
 // prediction task (see task.OfModel). For a numeric label, errors are divided by the label's
-// standard deviation according to the unit argument. To compare several models, pass the same unit
-// for all of them, even if their own column statistics differ.
+// standard deviation, which is taken from the column statistics in `unit`. To compare several
+// models, pass the same statistics for all of them.
 func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	labelTask, err := task.OfModel(m)
 	if err != nil {
@@ -63,14 +63,15 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 	return l, nil
 }
 
-// Append appends each row's loss to the losses slice. For a recommender, has[i] lists the items
-// that the customer of row i already has, which cannot be recommended (see task.LeaveOut). If the
-// row's label is one of those items, the row is not evaluated and its loss is NaN.
+// Append computes each row's loss and appends it to `losses`. For a recommender, `has[i]` lists the
+// items that the customer of row i already has. These items cannot be recommended (see
+// task.LeaveOut). If the row's label is one of them, the row is not evaluated and its loss is NaN.
 func (l *Loss) Append(losses []float32, rows []schemas.Row, has [][]int32) []float32 {
 	return l.Evaluate(losses, rows, has, nil)
 }
 
-// Evaluate is like Append, but also adds the rows to the given evaluation (sum), unless it is nil.
+// Evaluate is like Append. If `sum` is not nil, Evaluate also adds the model's metrics on the rows
+// to it.
 func (l *Loss) Evaluate(
 	losses []float32, rows []schemas.Row, has [][]int32, sum *model.Evaluation,
 ) []float32 {
@@ -117,14 +118,15 @@ func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 	return eval.CapLoss(entropy, eval.MaxCrossEntropy)
 }
 
-// logRank returns a recommender's loss for one row: the logarithm of the correct item's rank among
-// all scores. The argument named right is that item's score. The item is ranked below any item with
-// an equal score. The result is NaN if the item was excluded from the recommendations.
+// logRank returns a recommender's loss for one row: the logarithm of the correct item's rank.
+// `right` is the correct item's score, and `scores` holds the scores of all items. In a tie, the
+// correct item is ranked last. The result is NaN if that item was excluded from the
+// recommendations.
 //
 // Rank is used instead of cross entropy because customers see only the order of items. Cross
-// entropy could also select the wrong model. A count-based model trained on few rows predicts
-// underconfident probabilities, so an outdated model could have a lower cross entropy even though
-// it ranks items far worse.
+// entropy could also favour the wrong model. A count-based model that was trained on few rows is
+// underconfident, which raises its cross entropy. An outdated model could then appear better,
+// although it ranks items far worse.
 func logRank(scores []float32, right float32) float64 {
 	switch {
 	case math.IsInf(float64(right), -1):

@@ -83,8 +83,8 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 		if frozen > 0 {
 			bytes += int64(2+optimiserState(a))*frozen + 2*s.trained
 		}
-	// Some strategies need two more vectors with an external trainer: one for the trainer's
-	// parameters, and one for the correction that is added to its gradients.
+	// With an external trainer, some strategies need two more vectors. One holds the trainer's
+	// parameters, and the other holds a correction that is added to the trainer's gradients.
 	case copies+needs.Scalars > 0:
 		copies += 2
 	}
@@ -159,10 +159,10 @@ func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
 		// unmasked and converted to integers), and also the total over all groups.
 		adding = 4*sum + s.update
 	}
-	// Estimate the memory for computing the next model from the sum of the updates. Besides the
-	// sum, two model-sized objects exist at a time: the old model's file and the old model, then
-	// the old and new models, then the new model and its file. There are also two copies of the
-	// strategy's state, and of the approximate model that nodes train from (see package shadow).
+	// Estimate the memory for computing the next model from the sum of the updates. The old model's
+	// file, the old model, the new model and its file are needed in that order, but only two at a
+	// time. Memory also holds the sum, two copies of the strategy's state, and two copies of the
+	// approximate model that nodes train from (see package shadow).
 	step := sum + 2*s.model + 2*s.state + 3*frozen + robustRuleBytes(a, s, p.Updates)
 	var variants int64
 	// Building the variants needs the model, a copy to prune, the sorted weight magnitudes, a
@@ -180,8 +180,8 @@ func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	if !a.Each() {
 		return 0
 	}
-	// The coordinator holds every update, the payload of one more, and the result. The result is in
-	// float64 and so is twice the size of an update.
+	// The coordinator holds all updates, one additional encoded payload, and the result. The result
+	// is in float64, so it is twice the size of an update.
 	bytes = int64(updates+1)*s.update + 2*s.update
 	// Add 2 MiB for a working buffer that holds the same block of values from every update.
 	bytes += 2 << 20

@@ -55,9 +55,9 @@ func hiddenSizes(spec *choirv1.JobSpec) (widths []int) {
 	return widths
 }
 
-// CheckLegacy rejects a legacy job whose fields are out of range. If the inside argument is true,
-// it also checks the schema that the specification contains. Its rules must never change, because
-// replaying old logs must give the same decisions.
+// CheckLegacy rejects a legacy job whose fields are out of range. If `inside` is true, the schema
+// is embedded in the specification and is checked too. These rules must never change, because
+// replaying old Raft logs must give the same decisions.
 func CheckLegacy(s *choirv1.JobSpec, inside bool) error {
 	if inside {
 		schema, err := schemas.ParseSchema(s.Schema)

@@ -23,7 +23,7 @@ import (
 )
 
 // Plan fills in the default privacy settings. It also chooses the smallest noise multiplier that
-// keeps the given number of rounds within epsilon. For a job with a window, the rounds argument is
+// keeps the given number of rounds within epsilon. If the job reads only recent days, `rounds` is
 // the maximum number of rounds that read the same row.
 func Plan(p fedavg.Privacy, rounds int) (fedavg.Privacy, error) {
 	if p.Updates == mechanism.Plain {
@@ -78,8 +78,8 @@ func (s dpSGD) plan(rounds int) (fedavg.Privacy, error) {
 }
 
 // withMaxNoise fills in the noise levels that p does not set. Gradients get the largest allowed
-// noise. The noise on column statistics is chosen so that they spend a tenth of the privacy budget
-// at epsilon 1, and a thirtieth at epsilon 8.
+// noise. Column statistics get enough noise to cost only a small part of the privacy budget: a
+// tenth if epsilon is 1, and a thirtieth if epsilon is 8.
 func withMaxNoise(p fedavg.Privacy, rounds int) fedavg.Privacy {
 	p.NoiseMultiplier = cmp.Or(p.NoiseMultiplier, mechanism.MaxNoise)
 	p.StatisticsNoise = cmp.Or(p.StatisticsNoise,

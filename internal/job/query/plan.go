@@ -49,8 +49,7 @@ type Plan struct {
 
 type filter struct {
 	column *schemas.Column
-	// passes is indexed by the column's values. An element is true if rows with that value match
-	// the filter.
+	// passes[v] is true if rows with the value v in this column match the filter.
 	passes []bool
 }
 
@@ -82,9 +81,9 @@ type measure struct {
 	sketch int // index of this column's quantile sketch among those of one result cell
 }
 
-// Positions in a query's response vector, relative to the start of a result cell or of one
-// summarised column within it. Both start with a node count and a row count, and the remaining
-// values follow.
+// In a query's response vector, each result cell starts with a node count and a row count, followed
+// by its other values. Each summarised column within a cell has the same layout. These constants
+// are the offsets of the three parts.
 const (
 	offsetNodes = iota
 	offsetCount
@@ -270,8 +269,8 @@ func (p *Plan) addHistogram(edges []float64) histogram {
 	return h
 }
 
-// FitDays sets q.Days to the longest range of days that the size limits allow, up to ten years. The
-// last argument is the final day of the range.
+// FitDays sets q.Days to the longest range of days that keeps the query within its size limits. The
+// range ends on the day `last` and covers at most ten years.
 func (q *Question) FitDays(schema *schemas.Schema, last int) {
 	for n := 3660; ; n -= 1 + n/8 {
 		q.Days = &Days{max(last-n+1, AllDays().First), last}

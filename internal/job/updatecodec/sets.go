@@ -107,8 +107,8 @@ func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	return nil
 }
 
-// scanSecond reads the separately masked evaluations at the end of a member's payload. If into is
-// not nil, the evaluations are added to its sum for the member's fixed set.
+// scanSecond reads the separately masked evaluations at the end of a group member's payload. If
+// `into` is not nil, scanSecond adds them to the sum that `into` keeps for the member's fixed set.
 func (g *maskedGroup) scanSecond(member int, r io.Reader, into *maskedSum) error {
 	for i, set := range g.sets {
 		if set.members.Has(member) {
@@ -170,8 +170,8 @@ type SetSum struct {
 }
 
 // Evaluations returns the summed evaluations of each fixed set in a group. It includes a set only
-// if s contains the evaluations of all its members. Their masks then cancel, so no secret shares
-// are needed for unmasking. A set whose sum turns out to be invalid is skipped.
+// if s contains the evaluations of all the set's members. The members' masks cancel in such a sum,
+// so it can be read without secret shares. A set with an invalid sum is skipped.
 func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []SetSum) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.group != group {
@@ -203,9 +203,9 @@ func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	return members
 }
 
-// ReplaceEvaluations replaces the evaluations in a group's sum with the total of the given sums
-// over fixed sets. Nodes that run an older version of choir include their evaluations in the
-// group's sum. Those evaluations are discarded, because they were not summed over a fixed set.
+// ReplaceEvaluations discards the evaluations in a group's sum, and replaces them with the total of
+// the given per-set sums. Any discarded evaluations come from nodes that run an older version of
+// choir. They must not be used, because they were not summed over a fixed set.
 func ReplaceEvaluations(group *fedavg.Sum, whole []SetSum) {
 	clear(group.Evaluations)
 	clear(group.Evaluated)

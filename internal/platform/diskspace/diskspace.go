@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// reservedBytes is the disk space that must stay free, capped at a tenth of the disk. The node
-// needs this space to keep operating and to remove data that did not fit, and other programs on the
-// machine need free space too.
+// reservedBytes is the disk space that must stay free. On a small disk, only a tenth of the disk
+// must stay free. The node needs this space to keep operating and to clean up after a write that
+// did not fit. Other programs on the machine need free space too.
 const reservedBytes = 64 << 20
 
 // Check returns an error if writing the given number of bytes to dir would use any of the reserved

@@ -36,8 +36,9 @@ func Fits(bytes int64) (ok bool, limit int64) {
 	return bytes <= limit, limit
 }
 
-// Available returns the memory of the machine or container, excluding swap, or the unused address
-// space if that is smaller. known is false if the system reports no limit.
+// Available returns the memory of the machine or container, excluding swap. If the process has less
+// unused address space than that, it returns the unused address space instead. The second result is
+// false if the system reports no limit.
 func Available() (bytes int64, known bool) {
 	root := os.DirFS("/")
 	bytes = min(physical(root), headroom(root))

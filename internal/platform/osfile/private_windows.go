@@ -21,8 +21,8 @@ func User() (*windows.SID, error) {
 	return token.User.Sid, nil
 }
 
-// ownerOnly returns security attributes that grant full access to the current user only. inherit
-// holds the inheritance flags in SDDL syntax.
+// ownerOnly returns security attributes that grant full access to the current user only. `inherit`
+// holds the inheritance flags, in Windows' Security Descriptor Definition Language.
 func ownerOnly(inherit string) (*windows.SecurityAttributes, error) {
 	user, err := User()
 	if err != nil {
@@ -34,7 +34,8 @@ func ownerOnly(inherit string) (*windows.SecurityAttributes, error) {
 	return a, err
 }
 
-// MkdirAll is like os.MkdirAll, but new directories and everything created in them are private.
+// MkdirAll is like os.MkdirAll, but only the current user can access the new directories and
+// anything that is later created in them.
 func MkdirAll(path string) error {
 	path = filepath.Clean(path)
 	parent := filepath.Dir(path)

@@ -7,8 +7,8 @@ import "os"
 // OldContent is the content of a file that is about to be replaced by a rename.
 type OldContent struct{ f *os.File }
 
-// Hold keeps a file's current content accessible until Release, so that it can be overwritten after
-// the file is replaced.
+// Hold keeps a file's current content accessible, so that the content can still be overwritten
+// after the file has been replaced. Call Release when done.
 func Hold(path string) (*OldContent, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {

@@ -9,9 +9,10 @@ import (
 	"choir.example/model"
 )
 
-// label describes the layout of a model's outputs. The first outputs are the margins, to which
-// trees add their predictions: one logit for a boolean label, one logit per class, or a
-// standardised number. The bounds of a prediction interval may follow.
+// label describes the layout of a model's outputs. The first outputs, called margins, are the raw
+// scores to which trees add their predictions. A boolean label has one logit, a categorical label
+// has one logit per class, and a numeric label has one standardised number. The bounds of a
+// prediction interval may follow.
 type label struct {
 	Kind             schemas.Kind
 	Margins, Outputs int

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// loadReference converts the original's predictions for comparison, and derives the tolerance from
-// their precision.
+// loadReference prepares the original model's predictions for the comparison. It derives the
+// comparison's tolerance from the precision with which they were written.
 func (c *comparison) loadReference() error {
 	width, classes := len(c.Predictions[0]), max(len(c.label.Categories), 2)
 	switch {

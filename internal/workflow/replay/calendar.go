@@ -21,8 +21,8 @@ type calendar struct {
 	// wall clock, so a day starts at midnight all year.
 	zone   *time.Location
 	months int // period length in months; 0 unless periods are months or years
-	// length is the length of a period. It is in months if the months field is set, in seconds for
-	// other date periods, and in the column's own unit if times are plain numbers.
+	// `length` is the length of a period. For dates, the unit is months if `months` is set, and
+	// seconds otherwise. For times that are plain numbers, it is the column's own unit.
 	length float64
 	start  float64 // start of the first period, in the same unit as length
 }
@@ -34,8 +34,8 @@ const (
 
 var namedMonths = map[string]int{"month": 1, "year": 12}
 
-// newCalendar returns a calendar that covers the times from oldest to newest. The every argument is
-// the period length, in the format of --every.
+// newCalendar returns a calendar that covers the times from `oldest` to `newest`. `every` is the
+// period length, in the format of the --every flag.
 func newCalendar(every string, dates bool, zone string, oldest, newest float64) (*calendar, error) {
 	if every == "" {
 		every = defaultLength(dates, oldest, newest)
@@ -101,8 +101,8 @@ func defaultLength(dates bool, oldest, newest float64) string {
 	return "month"
 }
 
-// position converts a time to the unit in which the calendar measures periods: months, seconds of
-// local time, or the plain number itself.
+// position converts a time to the unit in which the calendar measures periods. For dates, the unit
+// is months or seconds of local time. A time that is a plain number is returned unchanged.
 func (c *calendar) position(x float64) float64 {
 	if c.zone == nil {
 		return x
@@ -191,10 +191,10 @@ func location(zone string) *time.Location {
 
 // timeReader reads the values of the column that orders the rows.
 type timeReader struct {
-	// dates is true if the column is the schema's time column, or if a date string has been read
-	// from it.
+	// `dates` is true if the column holds dates. That is the case if it is the schema's time
+	// column, or if a date string has been read from it.
 	dates          bool
-	numbers, texts bool // whether numbers and date strings have been seen so far
+	numbers, texts bool // whether any numbers, and any date strings, have been read so far
 
 	zone *time.Location // time zone for dates that do not specify one
 }

@@ -44,8 +44,8 @@ type Period struct {
 // Scores compares the served model, the first model and the baseline on the same rows.
 type Scores struct {
 	Rows int `json:"rows"`
-	// Repeated is the number of repeat purchases that were not scored. Unless its job sets repeats:
-	// true, a recommender never recommends an item that the customer already has.
+	// Repeated is the number of purchases that were not scored because the customer already had the
+	// item. A recommender never recommends such items, unless its job sets `repeats: true`.
 	Repeated int     `json:"repeated,omitempty"`
 	Served   Metrics `json:"served"`
 	First    Metrics `json:"first_model"`

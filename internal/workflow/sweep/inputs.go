@@ -26,8 +26,8 @@ import (
 func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 	// An error is ignored here, because each run of the sweep reports it later.
 	entries, _ := os.ReadDir(s.cfg.Dir)
-	// found lists the names of the existing run directories, grouped by the part of the name that
-	// precedes the digest suffix.
+	// `found` lists the names of the existing run directories. The map key is a directory's name
+	// without its digest suffix.
 	found := map[string][]string{}
 	for _, e := range entries {
 		found[withoutDigest(e.Name())] = append(found[withoutDigest(e.Name())], e.Name())
@@ -83,9 +83,9 @@ func (s *sweeper) runDir(name string) *runDir {
 // withoutDigest removes the digest suffix from the name of a cell's directory.
 func withoutDigest(name string) string { return name[:strings.LastIndexByte(name, '_')+1] }
 
-// adoptRelocated lets cell c reuse an earlier run after its input files have moved. It searches the
-// named directories for a run that differs from c only in the paths of its inputs. The first match
-// that no other cell uses becomes the directory of c.
+// adoptRelocated lets the sweep cell c reuse an earlier run after the input files have moved. It
+// searches the named directories for a run that differs from c only in the paths of its input
+// files. It assigns c the first such directory that no other cell uses.
 func (s *sweeper) adoptRelocated(c *cell, names []string, cells []cell) {
 	for _, name := range names {
 		if maps.Equal(s.runDir(name).relocatedInputs(&c.experiment, s.cfg.Fidelity), c.inputs) &&

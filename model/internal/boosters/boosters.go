@@ -17,8 +17,8 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// Read converts an XGBoost or LightGBM model file to an ONNX graph. The columns argument describes
-// the values of an input row. If it is nil, the graph has one numeric input for each feature of the
+// Read converts an XGBoost or LightGBM model file to an ONNX graph. `columns` describes the values
+// of an input row. If `columns` is nil, the graph has one numeric input for each feature of the
 // model and does not encode categories.
 func Read(file []byte, columns []classic.Column) (*onnxfile.Graph, error) {
 	read := readLightGBM

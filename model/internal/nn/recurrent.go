@@ -34,8 +34,8 @@ type recurrent struct {
 type cell struct {
 	sums       int
 	inputGates int // number of a unit's pre-activation sums that depend on the layer's input
-	// firstRecurrentGate is the index of a unit's first pre-activation sum that depends on the
-	// previous time step.
+	// Each hidden unit has several pre-activation sums. firstRecurrentGate is the index of the
+	// first one that depends on the previous time step.
 	firstRecurrentGate int
 	// saved is the number of extra values that each hidden unit stores in a time step, in addition
 	// to its output. An example is the cell state of an LSTM. The next time step and the backward
@@ -49,27 +49,29 @@ type cell struct {
 }
 
 // step holds the buffers that a recurrent cell uses in one time step, for a batch of examples. The
-// gates field has one row per example, with all of that example's pre-activation sums. Unless noted
-// otherwise, the other slices have one value per example and hidden unit.
+// `gates` buffer has one row of pre-activation sums per example. Unless noted otherwise, the other
+// buffers have one value for each hidden unit of each example.
 type step struct {
 	rows, units int
 	// gates initially holds the pre-activation sums. The cell's forward function overwrites them
 	// with the gate values. Its backward function then overwrites the gate values with the
 	// gradients of the sums.
-	gates     []float32
-	out       []float32
-	saved     []float32 // extra state besides the output; has cell.saved values per example and unit
+	gates []float32
+	out   []float32
+	// State besides the output, such as an LSTM's cell state: `cell.saved` values per example and
+	// unit.
+	saved     []float32
 	prevOut   []float32 // output of the previous step; nil in the first step
-	prevSaved []float32 // the previous time step's extra state (see saved); nil in the first step
+	prevSaved []float32 // the previous time step's value of `saved`; nil in the first step
 	dout      []float32 // gradient of the step's output; the backward pass may overwrite it
 	scratch   []float32 // temporary memory for the backward pass, with one value per hidden unit
 	// prevDout is the gradient of the previous time step's output, or nil in the first step. The
 	// cell's backward function adds only the part of this gradient that does not pass through the
 	// gates.
 	prevDout []float32
-	// savedGrad initially holds the gradient of this time step's extra state (the saved field),
-	// which the following time step computed. The cell's backward function overwrites it with the
-	// gradient of the previous time step's extra state.
+	// savedGrad is the gradient of the state in `saved`, such as an LSTM's cell state. The cell's
+	// backward function reads this time step's gradient from it, and overwrites it with the
+	// previous time step's gradient.
 	savedGrad []float32
 }
 
@@ -109,12 +111,12 @@ func (r *recurrent) output() []int { return r.shape }
 // layerParams describes the parameter layout of one layer in the stack.
 type layerParams struct {
 	inputs int // number of input values per time step
-	// Offsets within the parameters: ih is the start of the input weights, hh of the recurrent
-	// weights, and bias of the biases. The layer's parameters stop just before end.
+	// These are offsets into the parameters. The input weights start at `ih`, the recurrent weights
+	// at `hh`, and the biases at `bias`. `end` is the first offset after the layer's parameters.
 	ih, hh, bias, end int
-	// The pre-activation sums of one example form a row with gateCols columns. The first inputCols
-	// columns depend on the layer's input. Another range of columns depends on the previous time
-	// step's output; it starts at firstRecurrentCol and has the length recurrentCols.
+	// The pre-activation sums of one example form a row with `gateCols` columns. The first
+	// `inputCols` columns depend on the layer's input. The `recurrentCols` columns that start at
+	// `firstRecurrentCol` depend on the previous time step's output.
 	gateCols, inputCols, firstRecurrentCol, recurrentCols int
 }
 
@@ -181,12 +183,14 @@ func (r *recurrent) init(params []float32, rng *rand.Rand) {
 }
 
 // layerBuffers holds one recurrent layer's buffers for a batch of sequences. During training, the
-// buffers cover every time step, because the backward pass needs them. During prediction, the sums
-// buffer covers only a few time steps (see recurrent.chunk), and the saved buffer only two.
+// buffers cover every time step, because the backward pass needs them. During prediction, `sums`
+// covers only a few time steps (see recurrent.chunk), and `saved` covers only two.
 type layerBuffers struct {
-	x     []float32 // the layer's input, with the shape time steps × examples × inputs
-	sums  []float32 // pre-activation sums, with the shape time steps × examples × gateCols
-	saved []float32 // extra state: cell.saved values per time step, example and unit
+	x    []float32 // the layer's input, with the shape time steps × examples × inputs
+	sums []float32 // pre-activation sums, with the shape time steps × examples × gateCols
+	// State besides the output, such as an LSTM's cell state: `cell.saved` values per time step,
+	// example and unit.
+	saved []float32
 	out   []float32 // the layer's output, with the shape time steps × examples × units
 	train bool
 }
@@ -199,9 +203,9 @@ func (r *recurrent) chunk(rows int) int {
 	return min(r.steps, max(near/(rows*r.sums*r.units), (lowerLimit+rows-1)/rows))
 }
 
-// scratch returns the number of values that the forward pass stores for the backward pass. They
-// comprise the input, reordered by time step, and each layer's pre-activation sums, extra state and
-// outputs.
+// scratch returns the number of values that the forward pass stores for the backward pass. It
+// stores the input, reordered by time step. For each layer, it also stores the pre-activation sums,
+// the outputs and any other state, such as an LSTM's cell state.
 func (r *recurrent) scratch(batch int) int {
 	return r.steps * batch * (r.inputs + r.depth*r.units*(r.sums+r.saved+1))
 }
@@ -236,7 +240,8 @@ type multiplier interface {
 	// inputProduct sets the pre-activation sums of layer l to their biases. It then adds the
 	// product of the input x and the input weights.
 	inputProduct(p *pass, l int, sums, x []float32, rows int)
-	// recurrentProduct adds the contribution of the previous step's output to sums.
+	// recurrentProduct multiplies the previous time step's output by the recurrent weights, and
+	// adds the product to `sums`.
 	recurrentProduct(p *pass, l int, sums, last []float32, rows int)
 }
 
@@ -275,8 +280,8 @@ func (r *recurrent) savedBuffers(p *pass, l int, x []float32) layerBuffers {
 		out: takeFront(&buffer, h), train: true}
 }
 
-// stepMajor returns a batch of sequences ordered by time step. It returns x itself if x is already
-// in that order, and otherwise a reordered copy in buffer.
+// stepMajor orders the batch of sequences x by time step instead of by example. If the two orders
+// are the same, it returns x itself. Otherwise it writes the result to `buffer`.
 func (r *recurrent) stepMajor(buffer, x []float32, rows, width int) []float32 {
 	if r.steps == 1 || rows == 1 {
 		return x[:r.steps*rows*width]
@@ -377,8 +382,8 @@ func (r *recurrent) inputProduct(p *pass, l int, sums, x []float32, rows int) {
 	r.setRecurrentBias(sums, bias, rows)
 }
 
-// setRecurrentBias initialises the pre-activation sums that the product with the input weights does
-// not write. A GRU has one such sum per unit. Each is set to its bias.
+// setRecurrentBias sets some pre-activation sums to their biases: those that do not depend on the
+// layer's input. A GRU has one such sum per unit.
 func (r *recurrent) setRecurrentBias(sums, bias []float32, rows int) {
 	wide, fed := r.sums*r.units, r.inputGates*r.units
 	if fed < wide {
@@ -552,7 +557,7 @@ func (r *recurrent) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 }
 
 // onnxBias converts the bias to ONNX's layout: the input bias followed by the recurrent bias. The
-// recurrent bias is zero except for q, the recurrent part of a GRU's candidate.
+// recurrent bias is zero, except for the part that belongs to a GRU's candidate state.
 func (r *recurrent) onnxBias(w onnx.Weight) onnx.Weight {
 	b := make([]float32, 2*max(r.inputGates, r.sums-r.firstRecurrentGate)*r.units)
 	copy(b, w.Floats[:r.inputGates*r.units])

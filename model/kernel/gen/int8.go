@@ -37,8 +37,8 @@ func (g *generator) productsInt8() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// signsOfBytes emits signs8, which detects negative bytes, and flipSigns, which adds 128 to each
-// byte. Both handle only whole vectors.
+// signsOfBytes emits two kernels. `signs8` detects negative bytes, and `flipSigns` adds 128 to each
+// byte. Both process only whole SIMD vectors and ignore any remaining bytes.
 func (g *generator) signsOfBytes() {
 	each := func(step func(at operand.Mem)) {
 		at, n, loop, test := g.GP64(), g.GP64(), g.label("loop"), g.label("test")
@@ -68,10 +68,10 @@ func (g *generator) signsOfBytes() {
 	g.end()
 }
 
-// stripes generates one AVX2 kernel for int8 matrix products. The kernel processes the input in
-// groups of up to four rows, called stripes. AVX2 adds byte products in 16 bits, which can
-// saturate. The form field (Signed, Unsigned or Narrow) selects how the kernel avoids this; see
-// int8_amd64.go in package kernel.
+// stripes is the generator of one AVX2 kernel for int8 matrix products. The kernel processes the
+// input in groups of up to four rows, called stripes. AVX2 adds the products of bytes in 16 bits,
+// so the sums can saturate. `form` selects one of three ways to avoid this (Signed, Unsigned or
+// Narrow); see int8_amd64.go in package kernel.
 type stripes struct {
 	*generator
 	tile
@@ -142,9 +142,9 @@ func (s *stripes) start() {
 	}
 }
 
-// weight returns the address of vector j in one row of the packed weights. Each row holds the
-// weights for four inputs, and `step` counts rows from the current position. A panel starts with a
-// row of correction terms (see PackInt8 in package kernel), which is addressed as step -1.
+// weight returns the address of SIMD vector j in one row of the packed weights. Each row holds the
+// weights for four inputs. `step` selects the row, relative to the current position. Step -1
+// selects the row of correction terms at the start of a panel (see PackInt8 in package kernel).
 func (s *stripes) weight(step, j int) operand.Mem {
 	return operand.Mem{Base: s.weights, Disp: (1+step)*panelRow + j*s.bytes()}
 }
@@ -212,8 +212,8 @@ func (s *stripes) step(step int) {
 }
 
 // twoSteps emits code that multiplies eight inputs of each row by their weights, and adds the
-// products to the accumulators. It sums four products in 16 bits instead of two, which halves the
-// number of conversions to 32 bits.
+// products to the accumulators. Each 16-bit partial sum holds four products instead of the usual
+// two, which halves the number of conversions to 32 bits.
 func (s *stripes) twoSteps() {
 	first, second := s.loadWeights(0), s.loadWeights(1)
 	for i := range s.rows {

@@ -6,14 +6,14 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// When a job with a window is updated, its schema or algorithm may change, and the job then gets a
-// new account in the ledger. The old and new accounts charge the same rows, so the job's epsilon
-// applies to their sum.
+// A private job that reads only recent days can be updated. If the update changes its schema or
+// algorithm, the job gets a new account in the ledger. The old and new accounts record spending on
+// the same rows, so the job's epsilon limits their combined spending.
 
-// paidIn returns how often a job with a window has spent privacy budget on the rows of the given
-// days. It counts the charges for noised statistics (entries) and for training rounds separately,
-// and returns the highest count of any single day. The counts include the charges made before the
-// job was updated.
+// paidIn returns how many times the job has spent privacy budget on the rows of the given days. The
+// first result counts noised statistics, and the second counts training rounds. Each result is the
+// highest count of any single day. Spending from before a job update is included. The job must be
+// one that reads only recent days.
 func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 	var entered, trained dp.Counts
 	for key, a := range b.Jobs {
@@ -26,9 +26,9 @@ func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 		b.Succession.Logged[j.Spec.Name].Days.Most(days))
 }
 
-// entered returns how often the rows of each day were charged for the job's noised statistics.
-// Ledgers from older versions of choir do not record this. For such a ledger, entered assumes one
-// charge for each day that the job's first training round read.
+// entered returns, for each day, how many times its rows have spent privacy budget on the job's
+// noised statistics. Ledgers from older versions of choir lack these counts. In that case it
+// assumes a count of 1 for each day that the job's first training round read.
 func (a JobAccount) entered(window int) dp.Counts {
 	if a.Units == 0 || !a.Entered.IsZero() {
 		return a.Entered

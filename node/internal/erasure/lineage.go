@@ -8,10 +8,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// AddAffectedModels adds to o the releases and jobs that may have been trained on a row owner's
+// AddAffectedModels adds to o the releases and jobs that may have been trained on a customer's
 // rows. A model is affected if it depends on a round that read a table after those rows were added.
-// The sent callback returns the time at which the node sent its update for a round. If the table or
-// the time is unknown, the model is included rather than missed.
+// The function `sent` returns the time at which the node sent its update for a round. If a round's
+// table or time is unknown, AddAffectedModels errs on the side of including the model.
 func AddAffectedModels(
 	o *store.Owned, all *choirv1.LearntReply, sent func(job string, round uint64) (time.Time, bool),
 ) {

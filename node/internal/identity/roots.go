@@ -24,7 +24,8 @@ type Roots struct {
 
 	mu    sync.Mutex // guards the fields below
 	roots seal.Lineage
-	lost  error // lost is set if the saved root certificates are damaged; see Identity.LostTrust.
+	// `lost` is non-nil if the saved root certificates are damaged; see Identity.LostTrust.
+	lost error
 }
 
 // openRoots loads the root certificates that the node has received since enrolment.
@@ -89,8 +90,9 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	if next.Len() == b.roots.Len() {
 		return
 	}
-	// The saved root certificates were lost, and only a new token may replace them. Keep the new
-	// ones in memory only, so that the node can still connect and report the loss.
+	// The saved root certificates were lost, and replacing them on disk requires a new join token.
+	// Keep the certificates that were just received in memory, so that the node can still connect
+	// and report the loss.
 	if b.lost != nil {
 		b.roots = next
 		return
@@ -105,8 +107,8 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	b.roots = next
 }
 
-// Recover replaces lost root certificates. The node owner has vouched for the given ones by
-// supplying a new join token. Recover does nothing if the root certificates are not lost.
+// Recover replaces lost root certificates with the given ones. These are trusted because the node
+// owner has supplied a new join token. Recover does nothing if no root certificates were lost.
 func (b *Roots) Recover(roots seal.Lineage) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -23,11 +23,10 @@ import (
 // be unmasked. It accepts a different set only with proof from the audit log that an operator has
 // regrouped the job.
 
-// metricsSumID returns the value of sumID.content for sums of a job's evaluations and statistics.
-// The value depends only on the grouping, which is a number that identifies one assignment of nodes
-// to fixed sets. The values for different groupings differ only in their last 8 bytes. Jobs that
-// train trees used fixed groups before groupings were numbered, and those groups are treated as
-// grouping 1.
+// metricsSumID returns the identifier (sumID.content) of the sums of a job's evaluations and
+// statistics. It depends only on `grouping`, the number of the assignment of nodes to fixed sets.
+// Identifiers for different groupings differ only in their last 8 bytes. Older jobs that train
+// trees have fixed sets without a number; these count as grouping 1.
 func metricsSumID(grouping uint64) [32]byte {
 	var w canon.Writer
 	w.String("all rounds")
@@ -57,9 +56,9 @@ var errOtherSet = &RepeatedSumError{"the node has already helped to unmask a sum
 	"values for another set of nodes"}
 
 // allowsSum returns an error if the node has already contributed the same values to a sum over
-// different nodes, because subtracting the two sums could reveal those values. It also rejects a
-// return to the job's initial fixed sets (grouping 1) if the node has only recorded sets from a
-// later regrouping.
+// different nodes. Subtracting the two sums could reveal those values. It also returns an error if
+// s uses the job's initial fixed sets, but the node has only ever used sets from after a
+// regrouping.
 func (u unmaskHistory) allowsSum(s sumID) error {
 	i := slices.IndexFunc(u.sums, func(o sumID) bool { return o.content == s.content })
 	if i >= 0 && u.sums[i] != s || i < 0 && s.content == metricsSumID(1) && u.hasSet() {
@@ -70,9 +69,9 @@ func (u unmaskHistory) allowsSum(s sumID) error {
 
 func (u unmaskHistory) hasSet() bool { return slices.ContainsFunc(u.sums, sumID.isSet) }
 
-// Grouping returns the number that identifies the assignment of nodes to fixed sets for a task. It
-// returns 0 if the job has no fixed sets. Once the node has recorded a fixed set for a job,
-// Grouping never returns 0 for that job unless it also returns an error.
+// Grouping returns a number that identifies which assignment of nodes to fixed sets a task uses. It
+// returns 0 if the job has no fixed sets. If the node has ever recorded a fixed set for the job,
+// Grouping returns either a positive number or an error.
 func (all *Sessions) Grouping(ctx context.Context, t *choirv1.Task) (uint64, error) {
 	u, err := all.deps.Records.history(t.Key.Job)
 	switch {
@@ -142,9 +141,9 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 	return j.set
 }
 
-// withRegroupHint appends advice to run "choir job regroup" to err, if assigning the node to a
-// different fixed set could resolve the error. It adds no advice if the node's weight is too large
-// a fraction of the sum, because regrouping does not change weights.
+// withRegroupHint adds a hint to err that suggests "choir job regroup", if moving the node to a
+// different fixed set could resolve the error. It adds no hint if the error is that the node's
+// weight is too large a fraction of the sum, because regrouping does not change weights.
 func withRegroupHint(err error, job string) error {
 	if errors.Is(err, errOtherSet) || errors.Is(err, secagg.ErrDemand) {
 		return fmt.Errorf("%w; an operator can run choir job regroup %s", err, job)

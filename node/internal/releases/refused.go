@@ -44,10 +44,10 @@ func (c comparison) isOutdated(rows acceptance.TableVersion, b acceptance.Basis)
 	return age >= c.delay && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
 }
 
-// retryRefused evaluates each rejected release again if the node's rows have changed, and installs
-// it if it no longer performs worse. It does so at most once per retryCheckInterval, and not while
-// training is paused. If a recall has left a model without any release, its rejected release is
-// installed immediately. retryRefused returns the time until it should be called again.
+// retryRefused evaluates rejected releases again if the node's rows have changed, and installs
+// those that no longer perform worse. This happens at most once per retryCheckInterval, and not
+// while training is paused. If a recall has left a model without any release, the model's rejected
+// release is installed immediately. retryRefused returns the time until it should be called again.
 func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 	wait = maxRefetchDelay
 	due := time.Since(f.retried) >= retryCheckInterval
@@ -63,8 +63,9 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 		wait = retryCheckInterval - time.Since(f.retried)
 		last, tried := f.compared[name]
 		rows := f.Evaluator.TableVersion(name)
-		// If a recall has left the model without a release, try the rejected one immediately. This
-		// happens only once, because the table version does not change while no release is in use.
+		// If a recall has left the model without a release, try the rejected release immediately.
+		// It is retried in this way only when the table version changes. That version stays the
+		// same while no release is in use, so there is only one such try.
 		lost := used == nil && (!tried || rows != last.rows)
 		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Paused() {
 			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)
@@ -126,9 +127,9 @@ func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	return err
 }
 
-// fetchAgain makes the node download a rejected release again, because the kept file is lost. If
-// the node's rows are privacy-protected, it returns an error instead, since a second download would
-// reveal the rejection.
+// fetchAgain makes the node download a rejected release again after the saved copy has been lost.
+// If the node has protected rows, fetchAgain returns an error instead, because a second download
+// would tell the coordinators that the node rejected the release.
 func (f *Follower) fetchAgain(ref *choirv1.ReleaseRef) error {
 	if f.Trainer.ProtectsRows() {
 		return transport.Permanent(errors.New("the release's file is lost; the node is waiting for the " +

@@ -67,8 +67,8 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	return s, cmp.Or(w.checkEncoders(s.spec), fits())
 }
 
-// checkData returns an error if the node's data is unsuitable for a job. schema is the job's
-// schema, or nil if the job trains on raw tensors.
+// checkData returns an error if the node's data is unsuitable for a job with the given schema. The
+// schema is nil if the job trains on raw tensors.
 func (w *Trainer) checkData(job *Spec, schema *schemas.Schema) error {
 	if err := job.backend.check(w, job, schema); err != nil || schema == nil {
 		return err
@@ -159,8 +159,8 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 	return w.Policy.AllowsSchema(table, schema)
 }
 
-// schemaMismatch returns the error with which the node declines a job whose schema does not match
-// the node's table. The how argument describes the difference.
+// schemaMismatch returns the error for declining a job whose schema does not match the node's
+// table. `how` describes the difference.
 func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) error {
 	text := fmt.Sprintf("job %s uses schema %s, which does not match this node's data: %s",
 		job.Name, want.Name, how)

@@ -36,10 +36,10 @@ func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	return s.specOf(s.file.Complete(basis))
 }
 
-// requiredProtocol returns the minimum protocol version that nodes must support for a new job.
-// state.SpecNeeds alone is not enough, because for some jobs it ignores the version that the
-// student model needs. That function cannot be corrected, because replaying the Raft log depends on
-// its results.
+// requiredProtocol returns the minimum protocol version that nodes must support for a new job. It
+// checks the student model separately, because state.SpecNeeds overlooks the student's requirements
+// for some jobs. state.SpecNeeds cannot be corrected, because replaying the Raft log depends on its
+// results.
 func requiredProtocol(spec *choirv1.JobSpec) uint32 {
 	return max(state.SpecNeeds(spec), jobspec.StudentNeeds(spec))
 }

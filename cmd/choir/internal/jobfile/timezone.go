@@ -62,9 +62,8 @@ func (s *Submission) unsupportedJobReason(
 // unsupportedReason returns the reason why a job or release cannot use a protocol feature, and how
 // to fix it. It returns "" if the feature can be used.
 //
-// The named argument is the protocol version that the job file sets, or 0. The lack argument is the
-// feature's name, as in "does not support time zones". The otherFix argument is appended to the
-// advice to upgrade older nodes.
+// `named` is the protocol version that the job file sets, or 0. `lack` is the feature's name in the
+// message, such as "time zones". `otherFix` is text to append to the advice to upgrade older nodes.
 func unsupportedReason(
 	ctx context.Context, to Federation, f protocol.Feature, named uint32, lack, otherFix string,
 ) (string, error) {

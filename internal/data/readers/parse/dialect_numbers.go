@@ -14,7 +14,7 @@ import (
 // numberSample collects evidence about the number format from the first numbers in a file.
 type numberSample struct {
 	NumberCounts
-	lone int // count of numbers such as 1,5, which are rejected unless a number format is set
+	lone int // how many numbers look like 1,5; these are rejected unless a number format is set
 }
 
 func (v *numberSample) addNumber(text string) {
@@ -52,8 +52,8 @@ type numberStyle struct {
 	unconfirmed bool   // the format comes from earlier imports, and no number has confirmed it yet
 	guessed     bool   // an ambiguous number was parsed while the format was unconfirmed
 	ambiguous   bool   // a number was parsed whose value depends on the decimal separator
-	// disputed is true if earlier imports used both decimal separators, and no number in this file
-	// has yet shown which one it uses.
+	// `disputed` is true if earlier imports disagree about the decimal separator, and no number has
+	// yet shown which separator this file uses.
 	disputed bool
 	conflict error
 }
@@ -71,10 +71,10 @@ func (p Parser) earlierNumbers(separator string) string {
 	return ""
 }
 
-// chooseNumberForm selects the number format for a file. The user's setting takes precedence, then
-// the evidence of the file's first values, then the format of earlier imports. In a table's first
-// import, numbers such as 1,5 still require an explicit option, just as they do when a file is read
-// without a table.
+// chooseNumberForm selects the number format for a file. It prefers the user's setting, then the
+// format that the file's first values indicate, then the format of earlier imports. As an
+// exception, numbers such as 1,5 require an explicit setting in a table's first import. The same
+// applies to a file that is not being imported into a table.
 func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 	s := &f.decimals
 	s.separator, s.unconfirmed = separator, false
@@ -154,10 +154,10 @@ func (f *fieldParser) setNumberForm(form string) {
 	}
 }
 
-// confirmNumbers is called for each number while the format of earlier imports is only assumed to
-// apply to this file. The first unambiguous number confirms or contradicts that format. If it
-// contradicts the format after ambiguous numbers were parsed, the file may have been misread, and a
-// conflict is recorded.
+// confirmNumbers checks whether this file really uses the number format of earlier imports. It is
+// called for each number until an unambiguous one confirms or contradicts the format. If the format
+// is contradicted, any ambiguous numbers that were already parsed may have been misread.
+// confirmNumbers then records a conflict.
 func (f *fieldParser) confirmNumbers(text string) {
 	var one numberSample
 	one.addNumber(text)

@@ -53,8 +53,9 @@ func (p *rewinder) cutLine() (line string, number int) {
 
 var errQuote = errors.New("a quote is not closed, or text follows a closing quote")
 
-// recoverFromQuote handles a quoting error by reporting the record's first line as an invalid row
-// and resuming at the next line. It returns nil for other errors, and if the table has no rewinder.
+// recoverFromQuote handles a CSV quoting error. It returns an error that marks the record's first
+// line as an invalid row, and makes reading resume at the next line. It returns nil if err is not a
+// quoting error, or if the input cannot be rewound.
 func (t *Table) recoverFromQuote(err error) error {
 	if t.rewinder == nil || !errors.As(err, new(*csv.ParseError)) && !errors.Is(err, errLongRow) ||
 		errors.Is(err, errLongRow) && !bytes.Contains(t.rewinder.text[t.rewinder.row:],

@@ -18,10 +18,11 @@ type flaggedCell struct {
 // never calculated. The signs are collected over the whole column because a single cell proves
 // nothing: an id may really end in 0, and a formula may really evaluate to 0.
 type cellFlags struct {
-	// shows is the minimum precision that a program must have had to write the column's numbers.
+	// `shows` is the minimum precision of the program that wrote the file, judging by the column's
+	// numbers.
 	shows grid.Precision
-	// lostAt is indexed by the precision that the program which wrote the file may have had. Each
-	// element is the first line whose number would have lost digits at that precision.
+	// lostAt[p] is the first line whose number would have lost digits if the file was written by a
+	// program with precision p.
 	lostAt     [grid.All + 1]firstLine
 	calculated bool      // true if any formula has a calculated result
 	empty      firstLine // first line with a formula that has no saved result
@@ -135,9 +136,9 @@ func (t *Table) Unusable(field int) string {
 
 const recalculateHint = "open the workbook in a spreadsheet program, recalculate it and save it"
 
-// addFormulaHint extends the error for the current row with a hint if one of its formulas was never
-// calculated. That is the likely cause of a missing label or an out-of-range 0. The columns
-// argument maps fields to schema columns; fields that map to a negative index are ignored.
+// addFormulaHint adds a hint to the current row's error if one of the row's formulas was never
+// calculated. Such a formula is the likely cause of a missing label or an out-of-range 0. `columns`
+// gives the schema column of each field, or a negative index if the field is ignored.
 func (t *Table) addFormulaHint(err error, columns []int) error {
 	if err == nil || t.typed == nil {
 		return err

@@ -57,17 +57,16 @@ func (im *Importer) planSchema(
 
 // schemaChange holds the values that SetSchema will store.
 type schemaChange struct {
-	// schema is the new schema, as a copy that the caller cannot modify. It is nil if the schema is
-	// unchanged.
+	// `schema` is a private copy of the new schema. It is nil if the schema is unchanged.
 	schema *schemas.Schema
-	// declared is the new record of the schemas that users have set. It is nil if the table needs
-	// no such record.
+	// `declared` is the updated record of the schemas that users have set on the table. It is nil
+	// if the table needs no such record.
 	declared *table.Declared
 }
 
 // nextSchema computes what SetSchema must store for the given schema. It returns nil if nothing
-// would change. Call it from the callback of HoldStaging, which prevents imports from starting or
-// ending. The importing argument is true if an import is in progress.
+// would change. `importing` says whether an import is in progress. Call nextSchema from the
+// callback of HoldStaging, so that no import can start or end meanwhile.
 func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schemaChange, err error) {
 	given = table.WithoutDigests(given)
 	st, record := im.table.State(), im.table.Declared()
@@ -103,8 +102,9 @@ func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schema
 	return next, nil
 }
 
-// successor returns the schema that a non-empty table gets if its current schema (held) is replaced
-// with the given one. It returns an error if the stored rows would not fit.
+// successor returns the schema that results when a non-empty table's current schema (`held`) is
+// replaced with `given`. It returns an error if the stored rows would not match the resulting
+// schema.
 func (im *Importer) successor(
 	held, given *schemas.Schema, record *table.Declared,
 ) (*schemas.Schema, error) {
@@ -131,13 +131,13 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 	return err
 }
 
-// addedColumnsValue is the name under which the table stores the list of columns that some stored
-// rows may lack. There are two kinds of such columns:
+// addedColumnsValue is the name under which the table stores a list of the columns that some stored
+// rows may lack. A column is listed in two cases:
 //
-//   - columns, other than keys and owners, that were added when the table already had rows, and
-//   - columns that a file without keys lacked.
+//   - It was added when the table already had rows, and is not a key column or an owner column.
+//   - It was missing from an imported file that had no key columns.
 //
-// A later file may have values in such a column for rows that were stored without it.
+// A later file may repeat those rows with values in the column.
 const addedColumnsValue = "gained columns"
 
 // addedColumns returns the names of the columns that some stored rows may lack (see

@@ -190,9 +190,9 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// clippedShareThreshold is the level at which choir job watch warns about clipping. It is a
-// fraction of the updates' coordinates that quantisation clipped in a round. Even such a small
-// fraction harms the model, because the clipped coordinates are the largest ones.
+// clippedShareThreshold is a fraction of the coordinates in a round's updates. choir job watch
+// warns if quantisation clips at least this fraction. Even so little clipping harms the model,
+// because it affects the largest coordinates.
 const clippedShareThreshold = .001
 
 // quantisationWarning returns a warning if quantisation degraded the round's updates, and ""

@@ -13,8 +13,9 @@ import (
 // canaryView describes a canary release: the share of nodes that serve it, and how it performs
 // compared with the previous release.
 type canaryView struct {
-	Percent   uint32       `json:"percent"` // share of the nodes that get the canary
-	After     uint64       `json:"after"`   // release that the nodes without the canary keep serving
+	Percent uint32 `json:"percent"` // share of the nodes that get the canary
+	// version of the previous release, which the other nodes keep serving
+	After     uint64       `json:"after"`
 	Own       *servingView `json:"own,omitempty"`
 	Before    *servingView `json:"before,omitempty"`
 	Objection string       `json:"objection,omitempty"` // why promoting the canary requires --force

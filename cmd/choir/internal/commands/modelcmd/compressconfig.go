@@ -64,10 +64,10 @@ func isColumnMismatch(err error) bool {
 	return errors.Is(err, validate.ErrMissingColumn) || errors.Is(err, validate.ErrUnknownColumn)
 }
 
-// readPublicTexts reads only the text columns of --public. It is the fallback for a file that lacks
-// some columns; the mismatch argument is the error from trying to read all of them. The other
-// columns are filled in by cycling through the validation rows, so that the student sees typical
-// values in them.
+// readPublicTexts reads only the text columns of the --public file. It is the fallback for a file
+// that lacks some of the schema's columns. `mismatch` is the error from trying to read all columns.
+// The other columns are copied from the validation rows in rotation, so that the student sees
+// typical values in them.
 func (f *StudentFlags) readPublicTexts(
 	t *cli.Terminal, source modelfile.Source, s *schemas.Schema, validation []schemas.Row,
 	mismatch error,

@@ -46,9 +46,9 @@ const maxExampleInputs = 4
 // be reported as partial.
 const exampleOwner = "example"
 
-// predictExample requests a sample prediction from a node's HTTP server. The schema argument is the
-// job's schema, and the table argument is the schema of the node's table. It returns nil if it
-// cannot generate input values.
+// predictExample requests a sample prediction from a node's HTTP server. `schema` is the job's
+// schema, and `table` is the schema of the node's table. The result is nil if no input values can
+// be generated.
 func predictExample(
 	ctx context.Context, file localnode.File, model string, schema, table *schemas.Schema,
 ) (*example, error) {
@@ -84,8 +84,8 @@ func predictExample(
 	return e, nil
 }
 
-// exampleOwnerInputs returns a sample input for each column that holds a customer ID. A node
-// accepts these inputs even if the release's schema does not have such columns.
+// exampleOwnerInputs returns a sample input for each column that holds a customer ID. The node's
+// prediction server accepts these inputs even if the model itself has no such columns.
 func exampleOwnerInputs(schema *schemas.Schema) (inputs []tensor) {
 	for _, c := range schema.Columns {
 		switch {
@@ -126,8 +126,8 @@ func exampleValue(c schemas.Column, datatype string) any {
 	return low
 }
 
-// postPrediction posts body to a node's prediction server and decodes the JSON response into the
-// value that the into argument points to. If body is nil, it sends a GET request instead.
+// postPrediction posts `body` to a node's prediction server and stores the decoded JSON response in
+// `into`. If `body` is nil, it sends a GET request instead.
 func postPrediction(
 	ctx context.Context, file localnode.File, address string, body, into any,
 ) error {
