@@ -22,11 +22,10 @@ import (
 // A slow leader does not trigger a transfer, because calls still arrive. Nor does a single broken
 // connection, because it does not affect a majority.
 const (
-	// The leader periodically checks whether each follower has called it. After maxMissedChecks
-	// checks without a call, it suspects that the follower cannot reach it. The limit gives a
-	// follower time to reconnect, as attempts can be up to 4.4 s apart. Counting checks instead of
-	// elapsed time ensures that a pause of the leader's own process is not mistaken for a network
-	// failure.
+	// maxMissedChecks is the number of periodic checks that a follower may miss by not calling the
+	// leader. After that, the leader suspects that the follower cannot reach it. The limit leaves
+	// time for reconnection attempts, which can be up to 4.4 s apart. The leader counts checks
+	// rather than seconds, so that a pause of its own process does not look like a network failure.
 	maxMissedChecks = 5
 	// handoverCooldown is the minimum time between two leadership transfers by the same
 	// coordinator.
@@ -57,9 +56,9 @@ func (f *followerCalls) arrived(name string) {
 	delete(f.missed, name)
 }
 
-// check is called periodically on the leader. It returns the followers that have not called the
-// leader for more than maxMissedChecks checks. It discards the counters of coordinators that are
-// not in the followers argument.
+// check returns the followers that have stopped calling the leader. The leader runs check
+// periodically, and a follower is returned once it has missed more than maxMissedChecks checks in a
+// row. Coordinators that are no longer listed in `followers` are forgotten.
 func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coordinator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

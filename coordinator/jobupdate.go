@@ -75,8 +75,8 @@ func (c *Coordinator) update(
 	}
 	update.Repeated = repeated
 	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
-	// The updated job is neither private nor masked, and it may now invite additional nodes. Warn
-	// if its reports could be subtracted from another job's masked sums.
+	// The updated job may now invite additional nodes. If it is neither private nor masked, warn
+	// when subtracting its results from another job's masked sums could expose a node.
 	if !jobspec.Declare(cmd.Spec).Guarded() {
 		reply.Warnings = rounds.PlainJobWarnings(s, j)
 	}
@@ -95,15 +95,15 @@ func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	}
 	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
-		// The job's settings alone do not need this protocol version, so it was raised for the
-		// statistics of the starting model. The update must keep that version.
+		// The job's settings do not need this protocol version, so the statistics of its starting
+		// model must be the reason for it. The updated job must keep that version.
 		!protocol.ImputationValues.In(state.SpecNeeds(present)) {
 		spec.Protocol = max(spec.Protocol, present.Protocol)
 	}
 }
 
-// describeCommitted describes a committed job update, which may already have taken effect. The
-// before argument is the job without the update.
+// describeCommitted describes a committed job update, which may already have taken effect. `before`
+// is the job as it was before the update.
 func (c *Coordinator) describeCommitted(
 	ctx context.Context, before *state.Job, cmd *choirv1.SubmitJob,
 ) (*choirv1.JobUpdate, error) {
@@ -127,7 +127,8 @@ func (c *Coordinator) describeCommitted(
 	return out, c.rounds.PreviewUpdate(ctx, s, j, out)
 }
 
-// addUpdate adds a job's specification and its pending update to its status.
+// addUpdate adds a job's specification, and any pending change of its settings, to the job's
+// status.
 func (c *Coordinator) addUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {

@@ -11,11 +11,10 @@ import (
 // 2020, "Ensemble Distillation for Robust Model Fusion in Federated Learning", Algorithm 1). The
 // teacher is the mean of all models' logits on public unlabelled inputs. The student starts from
 // the FedAvg result and is trained on the teacher's predictions, with Adam and a cosine schedule.
-// The paper chooses the number of steps on a validation set; here Epochs sets it.
+// The paper chooses the number of steps on a validation set; here the Epochs field sets it.
 //
-// Server trains a model, so its exact result depends on the kernels in use. Two coordinators with
-// different processors would compute different models from the same updates. For this reason, only
-// one coordinator computes the model.
+// The exact result of this training depends on the processor. Two coordinators could therefore
+// compute different models from the same updates, so only one coordinator computes the model.
 type FedDF struct {
 	FedAvg
 	Epochs       int     // number of passes over the public inputs

@@ -7,13 +7,14 @@ import (
 	"choir.example/model"
 )
 
-// A strategy can send single numbers (scalars) with an update. Each one is rounded to a multiple of
-// 2^-23 and split into two digits in base 2^23. Each digit has its own element in Update.Scalars.
-// The split keeps these elements within the allowed range after they are multiplied by the update's
-// weight. The server recovers the exact sum of the scalars from the sums of the two digits.
+// A strategy can send single numbers (scalars) with an update. Each scalar is rounded to a multiple
+// of 2^-23 and stored as an integer. Multiplying that integer by the update's weight could exceed
+// the allowed range. The integer is therefore split into two digits in base 2^23, which are
+// separate elements of Update.Scalars. The server sums each digit separately and then recombines
+// the two sums exactly.
 const (
 	scalarDigits = 2
-	scalarBase   = MaxQ           // base of the digits; a scalar of 1 is sent as scalarBase
+	scalarBase   = MaxQ           // base of the two digits; also the integer that represents 1.0
 	MaxScalar    = scalarBase / 2 // maximum magnitude of a scalar
 )
 

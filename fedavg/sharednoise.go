@@ -8,10 +8,11 @@ import (
 	"choir.example/model/kernel"
 )
 
-// sharedNoiseLearner implements DP-SGD with shared noise. Each node sends the sum of its clipped
-// gradients plus its share of the noise. The node takes no optimiser step: if it changed the noisy
-// integers in any way, the shares would no longer add up to the full noise. The server divides the
-// total by the noisy example counts and passes the resulting step to the strategy.
+// sharedNoiseLearner implements DP-SGD in which the nodes share the job of adding noise. Each node
+// sends the sum of its clipped gradients plus its share of the noise. The node must send these
+// values unchanged, or the shares would not add up to the full noise. It therefore takes no
+// optimiser step. The server divides the total by the noisy number of examples, and passes the
+// result to the strategy.
 type sharedNoiseLearner struct{ gradientLearner }
 
 func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {

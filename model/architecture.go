@@ -47,7 +47,7 @@ type Architecture struct {
 	// nor sent. With start, this list replaces the release's list, so [] unfreezes all layers
 	Frozen []string `json:"frozen,omitempty" yaml:"frozen"`
 
-	schema *schemas.Schema // input schema for wide-deep; set by For
+	schema *schemas.Schema // input schema for wide-deep; set by Architecture.For
 }
 
 // WideDeepName is the name of the architecture that combines numeric, category, id, text and
@@ -61,8 +61,8 @@ func (a Architecture) Protocol() uint32 {
 }
 
 // UsualOptimiser returns the recommended optimiser and learning rate for the architecture. It
-// returns "" and 0 if any optimiser works. Text models average many embeddings, so each embedding
-// receives a small share of the gradient and plain SGD barely changes it.
+// returns "" and 0 if any optimiser works. Text models need Adam: they average many embeddings, so
+// each embedding's gradient is too small for plain SGD.
 func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 	if a.Name == "text" || a.Name == "next-item" {
 		return "adam", .01
@@ -99,7 +99,8 @@ func DefaultArchitecture(s *schemas.Schema) Architecture {
 }
 
 // For returns the architecture adapted to a schema. If no loss is set, it picks one that suits the
-// label. It also builds the layer for trees, and records the columns that wide-deep reads.
+// label. For the "trees" architecture, it also builds the tree layer. For "wide-deep", it stores
+// the schema, from which the layers are derived.
 func (a Architecture) For(s *schemas.Schema) Architecture {
 	if a = a.withTrees(s); a.Name == WideDeepName {
 		a.schema = s
@@ -146,8 +147,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	if losses.IsWindow(a.Loss) {
 		outputs = WindowOutputs
 	}
-	// Only mlp is built here with custom hidden layers. An unknown architecture name falls through
-	// to the call of Named below, which rejects it.
+	// An mlp with custom hidden layers is built directly. An unknown architecture name reaches the
+	// call of `Named` below, which rejects it.
 	if a.Hidden != nil && a.Name == "mlp" {
 		spec.Layers, spec.Loss = nn.HiddenLayers(len(input) > 1, a.Hidden, outputs)
 	} else if a.Name == WideDeepName && (a.schema != nil || a.Hidden != nil) {

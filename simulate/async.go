@@ -39,9 +39,9 @@ type asyncEngine struct {
 	started   uint64      // number of local trainings started so far
 	lastStart float64     // clock time at which the last node started
 	buffer    *fedavg.Sum
-	// arrived holds updates that have been received but not yet added to the sum in buffer. If an
-	// attack or a robust aggregation rule is in use, they wait here until there are enough to
-	// update the global model, because both need to see all of these updates together.
+	// `arrived` holds the updates that have been received but not yet added to `buffer`. A
+	// simulated attack or a robust aggregation rule needs to see all updates of a round together.
+	// With either of them, updates wait here until the round is complete.
 	arrived        []*asyncTask
 	pendingSummary roundSummary // statistics collected since the global model was last updated
 }
@@ -58,9 +58,9 @@ type asyncTask struct {
 	version     int // version of the model that the node started from
 	arrivalTime float64
 	update      *fedavg.Update // nil before training, and if training failed
-	// state is the state that the node's trainer returned after this training. It replaces the
-	// node's stored state only when the update arrives. Storing it earlier would be wrong, because
-	// a resumed run repeats all trainings whose updates had not arrived.
+	// `state` is the node's local state after this training. It is stored only when the update
+	// arrives, because a resumed experiment repeats every training whose update had not arrived
+	// yet.
 	state     []byte
 	err       error // training error; reported at the update's arrival time
 	saturated int   // number of update coordinates outside the quantisation range

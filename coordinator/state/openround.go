@@ -43,9 +43,9 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 	}
 	if last := j.Current(); last != nil {
 		number, attempt = last.Number+1, j.Past+1
-		// An abandoned round is normally attempted again. The exception is an evaluation round
-		// after which more training rounds were added to the job: these rounds must run before the
-		// model is evaluated.
+		// An abandoned round is normally attempted again. An abandoned evaluation round is not, if
+		// more training rounds have since been added to the job. The new training rounds must run
+		// first.
 		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
 		if last.Phase == PhaseAbandoned && again && !j.isRoundConsumed(last) {
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
@@ -176,16 +176,16 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	return t.adopt(j, r, c)
 }
 
-// startsWith reports whether the command that opens a round of the given kind also supplies the
-// job's initial model. This applies to the first training round of a job without a schema. Such a
-// job has no statistics round, which normally creates the initial model.
+// startsWith reports whether the command that opens a round of the given kind must supply the job's
+// initial model. Normally the statistics round creates that model. A job without a schema has no
+// statistics round, so the model is supplied with its first training round.
 func (j *Job) startsWith(spec *choirv1.JobSpec, kind choirv1.RoundKind) bool {
 	return len(spec.Schema) == 0 && kind == choirv1.RoundKind_ROUND_KIND_TRAIN && j.Model.IsZero()
 }
 
-// roundModels validates and returns the models in an OpenRound command. A training round has one
-// model to train, which is the first result. An evaluation round has a list of models to evaluate,
-// which is the second result. A statistics round has neither.
+// roundModels validates and returns the models in an OpenRound command. For a training round, the
+// first result is the model to train. For an evaluation round, the second result lists the models
+// to evaluate. For a statistics round, both results are empty.
 func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error) {
 	m, err := optionalDigest("model", c.Model)
 	if err != nil {
@@ -227,9 +227,9 @@ func (n Node) May(spec *choirv1.JobSpec) bool {
 	})
 }
 
-// Budget checks the node against the job's budget_rounds, the maximum number of training rounds per
-// node. The left result is true if the node is below that limit. The unreserved result is true if
-// it is still below the limit after counting the open rounds that have invited it.
+// Budget checks the node against the job's limit on training rounds per node (budget_rounds).
+// `left` is true if the node is below the limit. `unreserved` is true if the node is below the
+// limit even when the open rounds that have invited it are counted.
 func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unreserved bool) {
 	if kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.BudgetRounds == 0 {
 		return true, true
@@ -250,8 +250,8 @@ func (t *transition) cohort(
 	}
 	var free []string
 	ledger := t.Ledger.On(dp.DayOf(time.UnixMilli(c.TimeMs)))
-	// The variable left counts the eligible nodes that still have budget, including those that are
-	// offline or reserved by other rounds.
+	// `left` counts the eligible nodes that still have budget. It includes nodes that are offline,
+	// and nodes whose remaining budget is reserved for other rounds.
 	eligible, left := 0, 0
 	for i, name := range names {
 		n := t.Nodes[name]
@@ -354,11 +354,13 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	return sha256.Sum256(w.Buf)
 }
 
-// compact returns a copy of rounds in which old attempts no longer have their node lists, accepted
-// updates and histograms. These details are needed only to issue receipts for recent rounds.
+// compact returns a copy of `rounds` without the details of old attempts: their node lists,
+// accepted updates and histograms. These details are needed only to issue receipts for recent
+// rounds.
 //
-// An attempt keeps its details for KeepRounds rounds. An abandoned attempt loses them sooner if
-// KeepRounds newer attempts exist, because a single round may be attempted many times.
+// An attempt is old once the job has advanced by more than KeepRounds rounds. An abandoned attempt
+// is also old once KeepRounds newer attempts exist, because a single round may be attempted many
+// times.
 func compact(rounds []*Round, number uint64) []*Round {
 	rounds = slices.Clone(rounds)
 	for i, r := range rounds {

@@ -8,9 +8,9 @@ import (
 	"choir.example/model"
 )
 
-// ForPush returns a job with 0 rounds, which only releases an already trained model and its
-// variants. Both choir model push and choir model compress use it. The student and studentEpochs
-// arguments may be zero to select their defaults. The caller must set Name and Model in the result.
+// ForPush returns a job that trains for 0 rounds and only releases an existing model and its
+// variants. Both `choir model push` and `choir model compress` use it. Zero values of `student` and
+// `studentEpochs` select the defaults. The caller must set Name and Model in the result.
 func ForPush(
 	m *model.Model, prune setting.Percent, student model.Architecture, studentEpochs uint32,
 ) Description {

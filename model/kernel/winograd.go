@@ -2,7 +2,8 @@ package kernel
 
 import "fmt"
 
-// WinogradLanes is the number that must divide the vector length n passed to Winograd.
+// WinogradLanes is the granularity of the vectors passed to Winograd: their length must be a
+// multiple of it.
 const WinogradLanes = 16
 
 // winogradMatrices holds the transform matrices of Winograd's convolution, indexed by their number
@@ -17,10 +18,15 @@ var winogradMatrices = [7][]float32{
 }
 
 // Winograd applies a transform of Winograd's convolution along one axis. It maps each row of src,
-// which has six vectors of length n, to a row of dst. The outputs argument is the number of vectors
-// in a row of dst, and selects the transform: 6 for the input transform, 4 for the output transform
-// of kernel size 3, and 2 for that of kernel size 5. A value that is not finite may turn all
-// results in its row and lane into NaN.
+// which has six vectors of length n, to a row of dst. `outputs` is the number of vectors in a row
+// of dst, and selects the transform:
+//
+//   - 6: the input transform
+//   - 4: the output transform for kernel size 3
+//   - 2: the output transform for kernel size 5
+//
+// A NaN or infinity at index i of an input vector may cause a NaN at index i of every output vector
+// in that row.
 func Winograd(dst, src Grid, rows, outputs, n int) {
 	if rows < 1 || n < 1 || n%WinogradLanes != 0 || outputs != 6 && outputs != 4 && outputs != 2 {
 		panic(fmt.Sprintf("kernel: invalid Winograd sizes: %d rows, %d output vectors, vector length %d",

@@ -200,9 +200,9 @@ func requireAllCounted(of func(s *categorySums) int64) func(e *model.Evaluation)
 	}
 }
 
-// coveredPart finds the 80% of examples with the highest confidence in the confidence histogram. It
-// returns their number, the lowest bin that contains any of them, and the number of examples above
-// that bin.
+// coveredPart locates the most confident 80% of the examples in the confidence histogram. `want` is
+// the number of these examples, and `bin` is the lowest bin that contains any of them. `above` is
+// the number of examples in higher bins.
 func (s *categorySums) coveredPart() (want int64, bin int, above int64) {
 	want = (4*all(s.examples) + 4) / 5
 	for bin = confidenceBins - 1; bin > 0 && above+s.examples[bin] < want; bin-- {

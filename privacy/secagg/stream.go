@@ -9,8 +9,8 @@ import (
 )
 
 // ScanInput is the streaming form of ReadInput. It reads Layout.Size bytes from r, and keeps only
-// one chunk in memory at a time. If the into argument is not nil, the input is added to that sum.
-// After an error, the sum may contain part of the input, and the caller must call Reset on it.
+// one chunk in memory at a time. It adds the input to the sum `into`, unless that is nil. After an
+// error, the sum may contain part of the input, so the caller must call its Reset method.
 func (v *View) ScanInput(member int, r io.Reader, into *Sum) error {
 	s, err := v.readHeader(r)
 	if err != nil {
@@ -53,8 +53,8 @@ func (v *View) readHeader(from io.Reader) (*Sum, error) {
 	return s, nil
 }
 
-// readData reads the masked values that follow a header; s is the decoded header. If the into
-// argument is not nil, the values are added to that sum.
+// readData reads the masked values that follow the header s. It adds them to the sum `into`, unless
+// that is nil.
 func (s *Sum) readData(r io.Reader, into *Sum) error {
 	if into != nil {
 		if err := into.admit(s); err != nil {

@@ -82,15 +82,15 @@ type DataSettings struct {
 	Public float64 `json:"public,omitempty" yaml:"public"`
 }
 
-// At returns a copy of the settings that reads the data set from the given path. It clears the
-// options that apply only to generated data.
+// At returns a copy of the settings in which Path is set to `path`. It clears the options that
+// apply only to generated data.
 func (s DataSettings) At(path string) DataSettings {
 	s.Path, s.Alpha, s.Beta, s.IID = path, 0, 0, false
 	return s
 }
 
-// AreRows reports whether the settings select tabular data with a schema, other than the default
-// data set, shoppers.
+// AreRows reports whether the settings select tabular data with a schema. It returns false for the
+// default data set ("shoppers"), although that one is tabular too.
 func (s DataSettings) AreRows() bool {
 	return s.Schema != "" ||
 		slices.Contains([]string{"questions", "loans", "trips", "purchases", "shop"}, s.Name)
@@ -109,8 +109,8 @@ type Dataset struct {
 	// TestHas lists, for each test example, the items that its owner already has. Recommenders
 	// exclude these items. It may be nil.
 	TestHas [][]int32
-	// TestOwners holds the owner of each test example, numbered as in Columns[Natural]. It is nil
-	// if the owners are unknown.
+	// TestOwners holds the id of each test example's owner. The training examples use the same ids,
+	// in Columns[Natural]. TestOwners is nil if the owners are unknown.
 	TestOwners []int32
 
 	Schema *schemas.Schema // nil unless the data is tabular
@@ -123,17 +123,17 @@ type Dataset struct {
 	// data set has no validation split.
 	ValidationRows   []schemas.Row
 	ValidationHas    [][]int32 // items that the owner of each validation row already has
-	ValidationOwners []int32   // owner of each validation row, numbered as in Columns[Natural]
+	ValidationOwners []int32   // id of each validation row's owner, as in TestOwners
 
 	// Digests holds the digests of the files that a Loader read, in the format of
 	// simulate.Result.Inputs. It is nil for data that was not read from files.
 	Digests map[string]string
 
-	// names holds the name of each owner, indexed by the owner numbers in Columns[Natural]. It is
-	// nil if the names are unknown or are defined by the schema.
+	// `names` holds the name of each owner, indexed by owner id. It is nil if the names are unknown
+	// or are defined by the schema.
 	names []string
-	// features caches the copies of this data set that WithInputs computes. It is set only in a
-	// data set whose examples have labels but no features yet.
+	// `features` caches the results of WithInputs, which are copies of this data set with features
+	// added. It is set only if this data set has labels but no features yet.
 	features *featureCache
 }
 
@@ -145,8 +145,8 @@ func (d *Dataset) LabelKind() schemas.Kind {
 	return d.Schema.LabelColumn().Kind
 }
 
-// GroupName returns the name of the value that the integer group represents in d.Columns[column].
-// It returns "" if the value has no name.
+// GroupName returns the name of the column value that has the id `group` in d.Columns[column]. It
+// returns "" if the value has no name.
 func (d *Dataset) GroupName(column string, group int32) string {
 	switch {
 	case column == d.Natural:
@@ -165,7 +165,7 @@ type datasetInfo struct {
 	// files lists the files expected in the data directory, each optionally with the suffix .gz. It
 	// is nil if the data set is not read from a directory.
 	files  []string
-	seeded func(s DataSettings) bool // reports whether the seed changes the data
+	seeded func(s DataSettings) bool // reports whether the data depends on the random seed
 	read   func(l *Loader, s DataSettings, seed uint64) (*Dataset, error)
 }
 

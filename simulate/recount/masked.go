@@ -19,7 +19,8 @@ import (
 // maskedAttempt holds the audit records of a masked attempt.
 type maskedAttempt struct {
 	opened *audit.RoundOpened
-	// run is the job's latest RunPlanned record before this attempt. It is zero if there is none.
+	// `run` is the audit record that planned the job's latest run before this attempt. It is the
+	// zero value if there is no such record.
 	run       audit.RunPlanned
 	updated   int // number of changes to the job's spec before this attempt
 	steps     []int32
@@ -32,13 +33,13 @@ type maskedAttempt struct {
 }
 
 // maskedSum returns the sum that a masked round should have produced; see expectedSum. That sum
-// depends on the aggregation weights that the group members announced, including members that later
+// depends on the aggregation weight that each group member announced, even if the member later
 // dropped out.
 //
-// Members announce their weights when the groups are formed. This happens either in the round
-// itself or in advance, during the previous round, and the audit log does not record which.
-// maskedSum first assumes the round itself. If the result does not match the recorded sum, it tries
-// again, giving each dropped-out member the weight of its update from the previous round.
+// Members announce their weights when the groups are formed, either in this round or during the
+// previous one. The audit log does not record which. maskedSum first assumes that the groups were
+// formed in this round. If the result differs from the recorded sum, it tries again with the
+// previous round's weights for the members that dropped out.
 func (k *Collector) maskedSum(
 	a attemptKey, r *attemptRecords, held []Held,
 ) (*fedavg.Sum, int, error) {
@@ -59,13 +60,12 @@ func (k *Collector) maskedSum(
 	return sum, leftOut, err
 }
 
-// expectedSum returns the correct sum for a closed masked round. It adds up the survivors' updates
-// in the same encoding as the nodes used, but without masks. It includes only the groups that the
-// audit log lists as part of the round's sum. leftOut is the number of receipts from the other
-// groups.
+// expectedSum returns the correct sum for a closed masked round. It encodes the survivors' updates
+// as the nodes did, but without masks, and adds them up. It skips groups that the audit log does
+// not list as part of the sum. leftOut is the number of receipts from the skipped groups.
 //
-// The ahead argument is for groups that were formed in advance, and may be nil. It maps a member's
-// name to the member's update from the previous round, from which its announced weight is taken.
+// `ahead` is nil unless the groups are assumed to have been formed during the previous round. It
+// then maps members to their updates from that round, which supply their aggregation weights.
 func (k *Collector) expectedSum(
 	a attemptKey, r *maskedAttempt, held []Held, ahead map[string]*updatecodec.PendingUpdate,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
@@ -119,8 +119,8 @@ func (k *Collector) expectedSum(
 	return total, leftOut, nil
 }
 
-// addSets adds the evaluations of a group's fixed sets to the group's sum. It skips a set unless
-// every member survived and sent evaluations.
+// addSets adds the evaluations from each fixed set of nodes in a group to the group's sum. A set is
+// included only if all of its members are survivors and sent evaluations.
 func (r *maskedAttempt) addSets(
 	round updatecodec.Round, sum *fedavg.Sum, group int, survivors secagg.Set, members []string,
 	updates map[string]*updatecodec.PendingUpdate,
@@ -161,8 +161,8 @@ func (r *maskedAttempt) check() error {
 	return nil
 }
 
-// updates returns the parameters with which a masked round's updates were encoded, and each group
-// member's update as it was before masking.
+// updates returns the encoding settings of a masked round, and the unmasked update of each group
+// member.
 func (k *Collector) updates(
 	a attemptKey, r *maskedAttempt, members []string, ahead map[string]*updatecodec.PendingUpdate,
 ) (round updatecodec.Round, updates map[string]*updatecodec.PendingUpdate, err error) {
@@ -202,10 +202,10 @@ func (k *Collector) updates(
 		}
 		maxWeight = max(maxWeight, updates[name].Weight())
 	}
-	// The round's recorded weight unit should be the largest announced weight, rounded up to a
-	// power of two. This cannot always be checked if nodes send counts, such as tree histograms.
-	// The counts may cover only some of a node's rows, and the announced weight then cannot be
-	// derived from the update.
+	// Check the round's recorded weight unit. It should equal the largest aggregation weight that a
+	// node announced, rounded up to a power of two. Skip the check if the announced weights cannot
+	// be derived from the updates. That happens if nodes send counts, such as tree histograms, that
+	// may cover only some of their rows.
 	known := round.Tally == nil || maxWeight < fedavg.MaxWeight && r.run.Train == audit.Window{}
 	if unit := int64(1) << bits.Len64(maxWeight-1); r.fixed.Unit != unit && known {
 		return round, nil, fmt.Errorf("the round's recorded weight unit is %d; expected %d for the "+
@@ -215,10 +215,9 @@ func (k *Collector) updates(
 	return round, updates, nil
 }
 
-// jobWithReview returns the job with its Review field set to match a round's updates. That field
-// describes the extra statistics that nodes report in an evaluation round; see package review. The
-// audit log does not record which models these statistics cover. Each possible choice gives a
-// different number of values, so jobWithReview infers the choice from the length of an update.
+// jobWithReview returns the job with its Review field inferred from a round's updates. That field
+// describes the extra statistics that nodes report in an evaluation round. The audit log does not
+// record which models those statistics cover, but the length of an update reveals it.
 func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
@@ -233,8 +232,8 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 }
 
 // evaluates reports whether a group's members send their evaluation metrics. They do so only if
-// enough survivors are certain to have validation rows, whichever members drop out. This repeats
-// the rule of secagg.Group.Evaluates.
+// every possible set of survivors includes enough members with validation rows.
+// secagg.Group.Evaluates applies the same rule.
 func (r *maskedAttempt) evaluates(
 	group int, members []string, updates map[string]*updatecodec.PendingUpdate,
 ) bool {

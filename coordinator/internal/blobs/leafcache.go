@@ -19,7 +19,7 @@ const (
 // data out of the cache and never retain a leaf, so memory use does not grow with the number of
 // readers. The zero value is an empty cache.
 type leafCache struct {
-	mu    sync.Mutex  // guards slots and the wanted field of each slot
+	mu    sync.Mutex  // guards `slots` and each slot's `wanted` field
 	slots []*leafSlot // least recently used first
 }
 

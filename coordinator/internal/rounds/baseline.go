@@ -10,10 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// FirstBaseline checks a newly submitted recurring job against the model's currently served
-// release. The result states whether the job's models can be compared with that release, and
-// whether the job can continue training from it. If the job can continue from the release and spec
-// names no starting model, FirstBaseline sets the release as the starting model in spec.
+// FirstBaseline checks whether a new recurring job's models can be compared with the currently
+// served release. It also checks whether the job can continue training from that release. If so, it
+// makes the release the starting model in spec, unless spec already has one.
 func (rs *Rounds) FirstBaseline(
 	ctx context.Context, spec *choirv1.JobSpec,
 ) (*choirv1.Baseline, error) {
@@ -38,14 +37,14 @@ func (rs *Rounds) FirstBaseline(
 	return b, nil
 }
 
-// baseline checks a recurring job against the model's currently served release. The result states
-// whether the job's models can be compared with that release, and whether the job can continue
-// training from it. If the job can, baseline stores the release's parameters and statistics as the
-// job's starting model. It returns nil if no release is served.
+// baseline checks whether a recurring job's models can be compared with the currently served
+// release. It also checks whether the job can continue training from that release. If so, it stores
+// the release's parameters and statistics as the job's starting model. It returns nil if no release
+// is served.
 //
-// A release with an older schema can be compared only if the updated argument is true, which means
-// that the job's settings have been changed. A private job is not compared with a non-private
-// release, unless the job names such a release as its starting model.
+// `updated` is true if the job's settings have been changed. A release with an older schema is
+// comparable only in that case. A private job is compared with a non-private release only if the
+// job explicitly starts from a non-private release.
 func (rs *Rounds) baseline(
 	ctx context.Context, p *ParsedJob, updated bool,
 ) (*choirv1.Baseline, error) {
@@ -70,8 +69,8 @@ func (rs *Rounds) baseline(
 	native := capability.Check(capability.Part{Needs: capability.Native},
 		family.Part(p.Network.Family()), family.Part(m.Network.Family())) == nil
 	b.Comparable = (sameSchema || updated && p.hasOutgrown(m)) && (sameNetwork || native)
-	// If only one of two recommenders also recommends items that a customer already has, they are
-	// evaluated on different purchases. Their metrics then cannot be compared.
+	// Two recommenders cannot be compared if one recommends items that a customer already has and
+	// the other does not. They would be evaluated on different purchases.
 	if p.Network.Repeats() != m.Network.Repeats() {
 		b.Comparable = false
 	}

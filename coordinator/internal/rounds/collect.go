@@ -23,10 +23,10 @@ type Collector struct {
 	rounds *Rounds
 	key    attempt.ID
 	adder  updatecodec.Adder
-	// keepEach is true if the algorithm needs individual updates, so a batch cannot be stored as a
-	// sum.
+	// keepEach is true if the algorithm needs each individual update. A batch then cannot be stored
+	// as just the sum of its updates.
 	keepEach bool
-	// queue limits how many verified updates the collector keeps at once. Further uploads wait in
+	// `queue` limits how many verified updates the collector keeps at once. Further uploads wait in
 	// temporary storage.
 	queue intake.Slots
 	// busy is a semaphore that the collector holds while it has a sum of updates in memory.
@@ -37,12 +37,12 @@ type Collector struct {
 	mu        sync.Mutex // guards the fields below
 	receiving int        // number of uploads that have not been verified yet
 	pending   []*intake.Update
-	// taken holds the updates that this collector has committed or is about to commit, keyed by
-	// node name.
+	// `taken` maps node names to the updates that this collector has committed or is about to
+	// commit.
 	taken map[string]*intake.Update
-	ended bool // ended is true once the collector commits no more batches.
-	// wake notifies the collector's goroutine of a new update or a finished upload. It has a buffer
-	// of one.
+	ended bool // whether the collector has stopped committing batches
+	// The `wake` channel notifies the collector's goroutine of a new update or a finished upload.
+	// Its capacity is 1.
 	wake chan struct{}
 }
 
@@ -215,15 +215,16 @@ func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err erro
 // progress. After that, it commits the updates that it has as a batch.
 const batchIdleDelay = 20 * time.Millisecond
 
-// nextBatch waits for the next batch. It adds the updates to a running sum (ahead) as they arrive.
-// A batch is ready when any of the following is true:
+// nextBatch waits for the next batch of updates. As updates arrive, it adds them to the running sum
+// `ahead`. A batch is ready when any of the following is true:
 //
 //   - It has BatchUpdates updates.
-//   - It completes the round, or this coordinator's usual share of the round.
+//   - With it, the round reaches its goal.
+//   - With it, this coordinator has received as many updates as it expects.
 //   - Its first update has waited for BatchDelay.
 //   - This coordinator has had no upload in progress for batchIdleDelay.
 //
-// The delays are longer for large updates. nextBatch returns false once the attempt no longer
+// Both delays are longer for large updates. nextBatch returns false once the attempt no longer
 // accepts updates.
 func (k *Collector) nextBatch(
 	ctx context.Context, ahead *presum,
@@ -273,7 +274,8 @@ func (k *Collector) nextBatch(
 	}
 }
 
-// cutBatch removes up to BatchUpdates pending updates and returns them as a batch.
+// cutBatch removes the next batch from the pending updates and returns it. A batch has at most
+// Config.BatchUpdates updates.
 func (k *Collector) cutBatch() []*intake.Update {
 	k.mu.Lock()
 	defer k.mu.Unlock()

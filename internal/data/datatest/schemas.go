@@ -96,8 +96,8 @@ func RowsOf(r io.Reader, s *schemas.Schema, how readers.CSV) (rows []schemas.Row
 	return rows, err
 }
 
-// ShoppersCopy is a cached samples.Shoppers, for tests that only need its data. It decompresses the
-// file once and returns a fresh copy on each call.
+// ShoppersCopy is like samples.Shoppers, but decompresses the file only once. Each call returns a
+// fresh copy of the data.
 func ShoppersCopy() (*schemas.Schema, []schemas.Row, []int, error) {
 	read := readShoppers()
 	rows := make([]schemas.Row, len(read.rows))

@@ -72,8 +72,9 @@ func upright(stored []byte, to Size, orientation int) []byte {
 		return stored
 	}
 	c := to.Channels
-	// These are byte offsets in the input. Adding right or down moves one pixel in that direction
-	// in the output, and first locates the output's top left pixel.
+	// `first` is the input offset of the pixel that becomes the output's top left corner. `right`
+	// and `down` are the input strides for moving one pixel right or down in the output. All three
+	// are in bytes.
 	right, down, first := c, to.Width*c, 0
 	if orientation >= firstTransposed {
 		right, down = to.Height*c, c

@@ -10,8 +10,9 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// A joint draft sets the owner column, because a customer's rows cannot be erased without one. A
-// single-file draft only suggests the column.
+// When a schema is inferred from several files, its owner column is set automatically, because a
+// customer's rows cannot be erased without one. When it is inferred from a single file, the owner
+// column is only suggested.
 
 // markOwner marks the column that the caller named as the owner column. The draft then treats it as
 // personal data, regardless of its name and values.
@@ -174,7 +175,8 @@ func (c *collection) nodesArePeople(s *schemas.Schema) bool {
 		return true
 	}
 	first := *c.files[0]
-	// The file has no column profiles yet if it matched the caller's schema at the first attempt.
+	// The file's columns have not been profiled yet if the file could be read with the caller's
+	// schema straight away.
 	if first.columns == nil {
 		// If profiling fails, the code below classifies the column by its name alone.
 		_ = c.profileFile(&first)

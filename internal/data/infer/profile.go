@@ -28,21 +28,20 @@ type profile struct {
 	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
 	dates        dateOrders
-	candidates   []candidate // the kinds against which each value is tested
+	candidates   []candidate // the column kinds that the values might have
 
 	checks   validate.Column
 	warnings []validate.Warning // warnings from the file reader
 	line     *int               // line number of the current row
 
 	values int // number of non-missing values
-	// nullWords is the number of cells that hold a missing-value marker such as NA. The count in
-	// the values field includes these cells. They are treated as missing unless the column is a
-	// category.
+	// nullWords is the number of cells that hold a missing-value marker such as NA. These cells are
+	// treated as missing unless the column is a category. They are also counted in `values`.
 	nullWords int
 	// words maps each distinct value to its number of occurrences. It is nil once the values exceed
 	// a size limit.
 	words          map[string]int
-	bytesLeft      int     // remaining memory budget for the words map
+	bytesLeft      int     // remaining memory budget for `words`
 	unique         bool    // whether no value has been seen twice so far
 	runes          int     // number of characters in all values
 	blanks         int     // number of spaces in all values
@@ -71,23 +70,23 @@ type profile struct {
 	column   schemas.Column  // the inferred column definition
 	note     string          // a note for the user to review
 	ignored  string          // why the column is ignored; empty if it is not
-	optional bool            // whether the user could include the ignored column
+	optional bool            // whether the column is ignored but the user may include it
 	oneDay   bool            // whether the column is the constant date of a daily export
 	personal string          // the kind of personal data in the column, if any
 	private  map[string]bool // values that occur for only one person
 	// withheld is true if values were omitted from the categories because they look personal.
 	withheld   bool
-	namesNodes bool // whether the column assigns rows to nodes
+	namesNodes bool // whether the column says which node each row belongs to
 	owner      bool // whether the caller named this column as the owner column
 
-	// These fields are used only when one schema is inferred from the files of several nodes. The
-	// recorded field holds all values of the column in one file, and the row field points to the
-	// index of the current row.
+	// These fields are used only when one schema is inferred from the files of several nodes.
+	// `recorded` holds all of the column's values in one file. `row` points to the index of the
+	// current row.
 	recorded *valueLog
 	row      *int
-	// These fields are set only in a profile that combines several files. If the column holds
-	// personal data in one of the files, personalIn is its profile in that file. The serials field
-	// is true if the values are unique within each file.
+	// These fields are set only in a profile that combines several files. personalIn is the
+	// column's profile in a file in which it holds personal data, if there is such a file.
+	// `serials` is true if the values are unique within each file.
 	personalIn *profile
 	serials    bool
 }
@@ -102,14 +101,14 @@ type candidate struct {
 
 const (
 	maxWordBytesTotal = 32 << 20 // memory limit for the distinct values of all columns
-	// maxWordBytes is the memory limit for the distinct values of one column. A schema file that
-	// lists values of this total size is still small enough to be read.
+	// maxWordBytes is the memory limit for the distinct values of one column. It is low enough that
+	// a schema file that lists all these values can still be loaded.
 	maxWordBytes = 2 << 20
 	// wordOverhead is the estimated memory use in bytes of a distinct value, apart from its text.
 	wordOverhead     = 16
 	maxCategoryBytes = 200   // maximum length of a category
 	maxNumber        = 1e100 // larger numbers are treated as text
-	maxNonNumbers    = 1000  // counting of non-numeric values stops here
+	maxNonNumbers    = 1000  // limit on the count of non-numeric values
 )
 
 func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile {
@@ -225,8 +224,9 @@ func (p *profile) try(t *candidate, text string) {
 	case err != nil:
 		t.rejected = true
 	case math.IsNaN(into[0]): // The value is a missing-value marker, which is valid for every kind.
-	// "ja" is also a language code, so a column of German ja/nein is not inferred as boolean. Only a
-	// joint draft of several files converts these words to true and false (see normalizer).
+	// A column of German ja/nein is not inferred as boolean, because "ja" is also a language code.
+	// These words are converted to true and false only when a schema is inferred from several files
+	// (see `normalizer`).
 	case c.Kind == schemas.Boolean:
 		t.rejected = strings.EqualFold(text, "ja") || strings.EqualFold(text, "nein")
 	case c.Kind == schemas.Numeric:

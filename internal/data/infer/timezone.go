@@ -72,14 +72,16 @@ func (o offsets) observe(text string) {
 	o[offset] = span
 }
 
-// likelyZones lists the most populous time zones with daylight saving time, in order of preference.
-// The fixed offset +03:00 comes before Athens because more people use it.
+// likelyZones lists the time zones to try, in order of preference. They are the most populous zones
+// with daylight saving time, plus the fixed offset +03:00. That offset is preferred to
+// Europe/Athens, whose summer time it matches, because more people use it.
 var likelyZones = []string{"Europe/Berlin", "Europe/London", "+03:00", "Europe/Athens",
 	"America/New_York", "America/Chicago", "America/Los_Angeles", "America/Denver",
 	"Australia/Sydney", "Pacific/Auckland"}
 
-// zone returns the first of likelyZones that matches all observed offsets, or else the offset of
-// the latest time. It returns "" if no time has a non-zero offset.
+// zone guesses the column's time zone. It returns the first entry of likelyZones that matches all
+// observed UTC offsets. If none matches, it returns the most recent non-zero offset. It returns ""
+// if there is no such offset.
 func (o offsets) zone() string {
 	var latest time.Time
 	for offset, span := range o {

@@ -8,9 +8,11 @@ import (
 )
 
 // WithGaps returns a copy of t that replaces missing values in the way that an imported model
-// expects. t must be statistics for raw inputs. The map gives the replacement value for each column
-// name. A replacement is the constant of the model's imputer or, for a category, the index after
-// the last category. Columns that are not in the map keep their default imputed values.
+// expects. t must be statistics for a model that takes raw inputs.
+//
+// The `gaps` map gives the replacement value for each column name. That value is the constant of
+// the model's imputer. For a category column, it is instead the index after the last category.
+// Columns that are not in the map keep their default replacement.
 func WithGaps(t *Statistics, gaps map[string]float32) *Statistics {
 	own := *t
 	own.columns = slices.Clone(t.columns)
@@ -39,9 +41,9 @@ func (t *Statistics) gapColumns() (columns []int) {
 	return columns
 }
 
-// writeGaps encodes an imported model's own replacements for missing values. It identifies columns
-// by their position among the model's inputs, because the model may later be given a schema with
-// different key and owner columns.
+// writeGaps encodes the values that an imported model substitutes for missing inputs. Each column
+// is identified by its position among the model's inputs. Its position in the schema could change,
+// because the model may later get a schema with different key and owner columns.
 func (t *Statistics) writeGaps(w *canon.Writer) {
 	if t.gapColumns() == nil {
 		return
@@ -72,7 +74,8 @@ func (t *Statistics) readGaps(r *canon.Reader) {
 	}
 }
 
-// rawColumns returns the indices of the columns that become a single raw input.
+// rawColumns returns the indices of the columns that are each passed to the model as one raw
+// (unscaled) number.
 func (s *Schema) rawColumns() (columns []int) {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Name != s.Label && s.isRaw(c) {

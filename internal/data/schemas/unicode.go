@@ -27,8 +27,9 @@ func plainText(text string) bool {
 	return true
 }
 
-// sameWord reports whether a name or category from a schema equals one from a file. The file's
-// string must be in NFC. If it is not valid UTF-8, it is also compared as Windows-1252.
+// sameWord reports whether a name or category in a schema equals a string from a file. The file's
+// string must be in Unicode normalisation form C. If the file's string is not valid UTF-8, sameWord
+// also tries decoding it as Windows-1252.
 func sameWord(schema, file string) bool {
 	if plainText(file) {
 		return schema == file

@@ -8,10 +8,10 @@ import (
 
 // BadRow is the error for an invalid row that can be skipped.
 type BadRow struct {
-	Err error // location and cause; never nil
+	Err error // says where the row is and why it is invalid; never nil
 
 	Line int    // line on which the row starts; 0 if unknown
-	Part string // file name within a directory of Parquet files; otherwise empty
+	Part string // file that holds the row, if the input is a Parquet directory
 
 	// faults is a pointer rather than a slice, so that BadRow values can be compared with ==.
 	faults *[]Fault
@@ -55,15 +55,16 @@ func (b *BadRow) Unwrap() error { return b.Err }
 // BadRowLimit skips the bad rows of a file, up to a maximum.
 type BadRowLimit struct {
 	Max int
-	// Handler, if not nil, receives every bad row. Add then lets reading continue after Max bad
-	// rows, and the limit is enforced only by Check at the end of the file.
+	// Handler, if not nil, receives every bad row. With a Handler, reading continues even if there
+	// are more than Max bad rows. The Check method enforces the limit at the end of the file
+	// instead.
 	Handler BadRows
 
 	first error // error of the first row passed to Handler
 }
 
-// Add records a bad row in the Skipped report. It returns an error if reading must stop. The err
-// argument is the error to report, and must wrap the BadRow.
+// Add records a bad row in `skipped`. It returns an error if reading must stop. `err` is the error
+// to report for the row, and must wrap `bad`.
 func (l *BadRowLimit) Add(bad *BadRow, err error, skipped *Skipped) error {
 	const maxListed = 5
 	switch {

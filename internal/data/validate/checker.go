@@ -22,14 +22,14 @@ type Checker struct {
 	absentIn []int // for each column, the number of the last row that lacked it
 }
 
-// NewChecker returns a Checker for one file. review may be nil. asIs is true if the user has
+// NewChecker returns a Checker for one file. `review` may be nil. `asIs` is true if the user has
 // confirmed that the file is correct.
 func NewChecker(s *schemas.Schema, review *Review, asIs bool) Checker {
 	return Checker{Line: new(int), schema: s, review: cmp.Or(review, &Review{}), asIs: asIs,
 		columns: make([]Column, len(s.Columns)), row: 1, absentIn: make([]int, len(s.Columns))}
 }
 
-// Review returns the review that receives the results. It is never nil.
+// Review returns the Review in which the Checker stores its results. It is never nil.
 func (ch *Checker) Review() *Review { return ch.review }
 
 // Column returns the statistics collected for column k.
@@ -67,8 +67,8 @@ func (ch *Checker) Value(c *schemas.Column, k int, x float64) {
 // Absent records that column k is absent from the current row, as opposed to being empty.
 func (ch *Checker) Absent(k int) { ch.absentIn[k] = ch.row }
 
-// Check validates all columns after the last row. It returns the given warnings, which the file
-// reader found itself, followed by the warnings about the columns.
+// Check validates all columns after the last row has been read. It appends any warnings to `found`,
+// which holds the file reader's own warnings, and returns the result.
 func (ch *Checker) Check(found []Warning) []Warning {
 	checkPixels := ch.majorityOfPixelsFail()
 	for k := range ch.columns {
@@ -80,8 +80,8 @@ func (ch *Checker) Check(found []Warning) []Warning {
 }
 
 // majorityOfPixelsFail reports whether most pixel columns fail validation, for example because all
-// values were divided by 255. A warning about a single pixel is meaningless, because a pixel is
-// dark in some images and bright in others.
+// values were divided by 255. Failures of individual pixels are not worth a warning, because the
+// same pixel is naturally dark in some images and bright in others.
 func (ch *Checker) majorityOfPixelsFail() bool {
 	s := ch.schema
 	trial := Review{Past: ch.review.Past, Recent: ch.review.Recent}
@@ -108,8 +108,8 @@ func Identifies(c *schemas.Column) bool {
 		c.Kind == schemas.Category && (c.Key || c.Owner)
 }
 
-// AppendDistinct appends the warnings of the second slice to the first. It skips a warning if one
-// with the same kind and column is already present.
+// AppendDistinct appends the warnings in `more` to `all`. It skips a warning if `all` already has
+// one with the same kind and column.
 func AppendDistinct(all, more []Warning) []Warning {
 	for _, w := range more {
 		if !slices.ContainsFunc(all,

@@ -1,12 +1,11 @@
 package validate
 
-// RateIncreased reports whether unusual values have become far more frequent. Among n new values, k
-// are unusual. The last two arguments are the number of unusual earlier values and the number of
-// all earlier values.
+// RateIncreased reports whether unusual values have become far more frequent. The new rate of
+// unusual values is k out of n. The earlier rate is `known` out of `past`.
 //
-// The new rate must be at least twice the earlier rate. The difference must also be statistically
-// significant, by the same test as for jumps in scale. RateIncreased returns false for impossible
-// counts.
+// The new rate must be at least twice the earlier rate, and the difference must be statistically
+// significant. The significance test is the one that also detects jumps in a column's scale.
+// RateIncreased returns false for impossible counts, such as k > n.
 func RateIncreased(k, n, known, past int64) bool {
 	if k < 1 || k > n || known < 0 || known >= past {
 		return false

@@ -26,10 +26,10 @@ const (
 	// maxZScore caps the z-score of each daily value in the significance test, so that a single
 	// outlier cannot raise an alert.
 	maxZScore = 4
-	// incidentFactor is used to exclude past degradations when the noise of a metric is estimated.
-	// A daily value is excluded if it is worse than the node's median by more than incidentFactor
-	// times the smallest change that raises an alert. Such values would inflate the estimate and
-	// hide the next degradation.
+	// incidentFactor sets the threshold for excluding past degradations from the estimate of a
+	// metric's noise. They would inflate the estimate and hide the next degradation. The threshold
+	// is incidentFactor times the smallest change that raises an alert. A daily value is excluded
+	// if it is worse than the node's median by more than this threshold.
 	incidentFactor = 4
 	// minBaselinePoints is the number of earlier daily values that a node must have before its
 	// latest values are compared with them.
@@ -74,9 +74,9 @@ func minDegradation(key string, baseline float64) float64 {
 	return max(-baseline/10, .02)
 }
 
-// unitStdErr returns the standard error that a daily value of the metric would have if its
-// Score.Weight were 1. The result is on the scale of the badness function. For an AUC, the formula
-// is exact when the AUC is 0.5 (Mann and Whitney 1947) and approximate otherwise.
+// unitStdErr returns the standard error of a daily value of the metric that has weight 1
+// (Score.Weight). The result is on the scale that the function `badness` defines. For an AUC, the
+// formula is exact at 0.5 (Mann and Whitney 1947) and approximate elsewhere.
 func unitStdErr(key string, baseline float64) float64 {
 	if isErrorMetric(key) {
 		return math.Sqrt(.5)
@@ -93,8 +93,8 @@ func unitStdErr(key string, baseline float64) float64 {
 // deviation that recurs on one day of each week.
 func robustStdDev(sizes []float64) float64 { return eval.Quantile(sizes, .93) / 1.812 }
 
-// spanTest tests for a drop in a metric by comparing each node's latest daily values with its
-// earlier ones. The span field is the number of latest values.
+// spanTest tests for a drop in a metric. It compares each node's latest daily values with the
+// node's earlier ones. `span` says how many of the latest values are tested.
 type spanTest struct {
 	key   string
 	nodes []nodeSpan
@@ -116,9 +116,9 @@ type nodeSpan struct {
 // metric.
 const maxSampledNodes = 256
 
-// baselineMedians returns the node's usual level of the metric for each window size in spans. For a
-// window of size n, this is the median of all daily values except the latest n, on a scale where
-// higher is worse.
+// baselineMedians returns the node's usual value of the metric, once for each window size in
+// `spans`. For a window of n days, the usual value is the median of all daily values except the
+// latest n. The results are on a scale where higher is worse.
 func (s series) baselineMedians() (all [len(spans)]float64) {
 	sorted := make([]float64, 0, MaxPoints)
 	for i, span := range slices.Backward(spans[:]) {
@@ -149,8 +149,8 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 		}
 	}
 	var values []float64
-	// For each day, days holds two sums over the nodes: their weighted deviations from their own
-	// medians, and their weights.
+	// `days` holds two sums for each day. The first adds up each node's weighted deviation from its
+	// own median. The second adds up the weights.
 	days := map[uint32][2]float64{}
 	for i := 0; i < len(t.nodes); i += len(t.nodes)/maxSampledNodes + 1 {
 		n := &t.nodes[i]
@@ -172,12 +172,12 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 	return t
 }
 
-// change describes how the latest daily values of a metric differ from the median of the earlier
-// values (the baseline field). It uses the scale of the badness function, on which higher is worse.
+// change describes how the latest daily values of a metric differ from the baseline, which is the
+// median of the earlier values. Its values are on a scale where higher is worse (see `badness`).
 type change struct {
 	baseline float64
-	// mean is the average deviation of the tested daily values from the baseline, and last is the
-	// deviation of the newest one.
+	// `mean` is the average deviation of the tested daily values from the baseline. `last` is the
+	// deviation of the newest value.
 	mean, last float64
 
 	weight float64
@@ -230,10 +230,10 @@ func (t *spanTest) testFleet() (sum change, degraded bool) {
 	return sum, unusual && t.isDegradation(sum, fleetZScore)
 }
 
-// affected is called when a metric has worsened across all nodes together, and returns the sorted
-// names of the nodes responsible. A node is included if its newest daily value has worsened by at
-// least half of the overall change. The result is never empty, because the overall change is a
-// weighted mean of the nodes' changes.
+// affected returns the sorted names of the nodes that are responsible for a degradation of the
+// whole federation's metric. A node is included if its newest daily value has worsened at least
+// half as much as the federation's. At least one node always qualifies, because the federation's
+// change is a weighted mean of the nodes' changes.
 func (t *spanTest) affected(fleet change) (nodes []string) {
 	for i := range t.nodes {
 		if t.changeOf(&t.nodes[i]).last >= fleet.last/2 {
@@ -244,9 +244,8 @@ func (t *spanTest) affected(fleet change) (nodes []string) {
 	return nodes
 }
 
-// testNodes tests each node separately for a drop in the metric, and adds the affected nodes to the
-// degraded map. It skips nodes that are already in the map, which an earlier test over fewer days
-// has found.
+// testNodes tests each node separately for a drop in the metric, and adds the affected nodes to
+// `degraded`. Nodes that a test over fewer days has already added are skipped.
 func (t *spanTest) testNodes(degraded map[string]change) {
 	for i := range t.nodes {
 		n := &t.nodes[i]

@@ -8,9 +8,8 @@ import (
 )
 
 // PreparedKeysDigest returns the digest that nodes sign when they exchange secure aggregation keys
-// in advance, for an attempt that has not started yet. It takes the place of WorkDigest. The digest
-// covers the given attempt, and the federation, job and round kind of task t. It does not cover a
-// model.
+// for an attempt that has not started yet. It is used instead of WorkDigest. It covers the future
+// attempt, and the federation, job and round kind of task t. Unlike WorkDigest, it covers no model.
 func PreparedKeysDigest(t *choirv1.Task, attempt *choirv1.RoundKey) [32]byte {
 	var w canon.Writer
 	w.String("choir/ahead/v1")

@@ -15,9 +15,9 @@ import (
 const (
 	minLevel = -100 * 8
 	maxLevel = 102 * 8
-	// maxMagnitude is the largest allowed magnitude of a parameter. Within this limit, the coarsest
-	// quantisation step rounds every change to zero, so some step always fits the size limit of a
-	// difference.
+	// maxMagnitude is the largest allowed magnitude of a parameter. It ensures that the coarsest
+	// quantisation step rounds every change to zero. An encoded model difference can therefore
+	// always be made small enough for its size limit.
 	maxMagnitude = 1 << 100
 	// rmsPerStep limits the precision of a model difference. The quantisation step is never smaller
 	// than the root mean square of the changes divided by this number. A finer step would cost
@@ -54,9 +54,8 @@ func newResidual(shadow, exact []byte, copied []model.Range) *residual {
 	return g
 }
 
-// difference quantises and encodes the change from the nodes' copy of the model to the exact model.
-// It uses approximately the finest quantisation step whose encoding fits the size that Budget
-// allows.
+// difference quantises and encodes the difference between the exact model and the nodes' copy of
+// it. It picks a quantisation step that is about as fine as the size limit (Budget) allows.
 func (g *residual) difference() (_ []byte, ok bool) {
 	rms, ok := g.rms()
 	if !ok {
@@ -98,13 +97,13 @@ func (g *residual) rms() (_ float64, ok bool) {
 	return math.Sqrt(sum / float64(max(g.rounded, 1))), true
 }
 
-// round quantises part of the residual, starting at index at. It divides each value by step, rounds
-// it to the nearest integer, and writes the integers to the steps slice.
+// round quantises part of the residual, starting at index `at`. It divides each value by `step`,
+// rounds the quotient to the nearest integer, and stores it in `steps`.
 func (g *residual) round(steps []int32, at int, step float32) {
 	exact, shadow, inverse := g.exact[at:][:len(steps)], g.shadow[at:][:len(steps)], 1/float64(step)
 	for i := range steps {
-		// The result fits in an int32. Because the step is never finer than rmsPerStep allows, the
-		// result is at most rmsPerStep times the square root of the number of parameters.
+		// The result fits in an int32. The step is at least the root mean square of the changes
+		// divided by rmsPerStep. For n parameters, the result is therefore at most rmsPerStep·√n.
 		steps[i] = int32(math.RoundToEven(float64((float64(exact[i]) - float64(shadow[i])) * inverse)))
 	}
 }

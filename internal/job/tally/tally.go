@@ -35,12 +35,12 @@ type Usage struct {
 	LacksBytes, LacksStart bool   `json:",omitempty"`
 }
 
-// Reading holds one coordinator's traffic counters, as they were when they were last added to the
-// job's totals. The counters only increase while the coordinator's process runs. If a report of the
-// counters is lost, the next one therefore includes its bytes, and a duplicate report adds nothing.
+// Reading holds the last values of one coordinator's traffic counters that were added to the job's
+// totals. The counters are cumulative for the lifetime of the coordinator's process. A lost or
+// duplicated report therefore does not distort the totals.
 type Reading struct {
 	Process  uint64
-	Since    uint64 // index of the first log entry with counters from this coordinator process
+	Since    uint64 // index of the first Raft log entry in which this process reported counters
 	Up, Down uint64 `json:",omitempty"`
 }
 
@@ -48,7 +48,7 @@ type Reading struct {
 // decide which time and traffic to count.
 type Change struct {
 	Index         uint64 // index of the command's log entry
-	Worked, Works bool   // whether the job was active before, and after, the command
+	Worked, Works bool   // whether the job was active before (Worked) and after (Works) the command
 	InRound       bool   // true if the job had an open round just before or just after the command
 	HadRounds     bool   // true if the job had opened any round before the command
 	Woke          bool   // true if the command started a new run of an idle recurring job
@@ -85,9 +85,9 @@ func (j *Job) newBytes(readings []*choirv1.TrafficReading, c Change) (add Usage)
 	for _, r := range readings {
 		last, known := counted[r.Coordinator]
 		restarted := known && r.Process != last.Process
-		// Ignore counters from a coordinator that is not a voting member of the cluster. Also
-		// ignore counters that may come from an earlier process of a restarted coordinator, because
-		// their bytes could be counted twice.
+		// Ignore counters from a coordinator that is not a voting member of the cluster. If a
+		// coordinator has restarted, also ignore counters that may date from before the restart.
+		// Their bytes could otherwise be counted twice.
 		if !c.IsVoter(r.Coordinator) || restarted && r.Applied < last.Since {
 			continue
 		}
@@ -125,15 +125,15 @@ func (u *Usage) add(more Usage) {
 // times may come from different clocks.
 func elapsedMs(from, to int64) uint64 { return uint64(max(to-from, 0)) }
 
-// Messages returns the usage of the current or most recent run, and the usage of all runs. The now
-// argument is the current time in Unix milliseconds. The first result is nil if nothing has been
-// measured. The second is nil unless there have been several runs.
+// Messages returns the job's usage as protobuf messages. `run` covers the current or most recent
+// run, and is nil if nothing has been measured. `total` covers all runs, and is nil unless there
+// have been several. `now` is the current time in Unix milliseconds.
 func (j Job) Messages(now int64, works bool) (run, total *choirv1.Usage) {
 	var since Usage
 	if j.Working && !j.Due {
-		// The job was running at the last measurement. If it is not running now, it was stopped
-		// without a final measurement, for example by a recall order. Its byte counts are then
-		// incomplete.
+		// The job was running at the last measurement. If it has stopped since, for example because
+		// of a recall order, its final traffic was never measured. Mark the byte counts as
+		// incomplete in that case.
 		since.LacksBytes = !works
 		if works {
 			since.Ms = elapsedMs(j.At, now)

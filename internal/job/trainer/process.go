@@ -22,8 +22,8 @@ type process struct {
 	log    string    // named pipe for the output of a trainer that is reached through a socket
 	output *outputTail
 
-	// handshake receives the result of the initial exchange with the trainer. It is set to nil once
-	// that result has been received.
+	// The `handshake` channel delivers the result of the initial exchange with the trainer. It is
+	// set to nil once that result has been read.
 	handshake    chan error
 	acceptsTexts bool // whether the trainer declared at start-up that it can read raw texts
 }

@@ -61,7 +61,8 @@ func (p Period) Days() string {
 	return p.FirstDay + " to " + p.LastDay
 }
 
-// Spent formats the period's epsilon, prefixed with "up to" for a merged period.
+// Spent formats the period's epsilon. It adds the prefix "up to" if the period combines several
+// periods.
 func (p Period) Spent() string {
 	if p.Merged {
 		return "up to " + FormatEpsilon(p.Epsilon)

@@ -33,8 +33,8 @@ type results struct {
 type outcomes map[string]*outcome
 
 type outcome struct {
-	// action is the Action field of the test's latest event, such as "run" or "pass". Output events
-	// are ignored.
+	// `action` is the type of the test's latest event, such as "run" or "pass". Events of type
+	// "output" do not change it.
 	action string
 	output strings.Builder
 }

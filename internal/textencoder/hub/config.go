@@ -24,8 +24,8 @@ type Config struct {
 	// IdleTimeout is how long a request may receive no data before it is cancelled. 0 means one
 	// minute.
 	IdleTimeout time.Duration
-	// Wait is called to wait for d before a retry, and returns ctx's error if ctx is cancelled. If
-	// Wait is nil, Fetch waits without reporting it.
+	// Wait is an optional callback that sleeps for d before a retry, and can tell the user why. It
+	// must return ctx's error if ctx is cancelled. If Wait is nil, Fetch sleeps silently.
 	Wait func(ctx context.Context, d time.Duration, cause error) error
 }
 

@@ -23,8 +23,8 @@ type Plan struct {
 	maker variants.Builder
 	names []string
 	eval  evaluator
-	// recorded holds the teacher's recorded outputs for the evaluator's rows. It is nil if the
-	// teacher is a model that choir can run; the teacher is then the first variant.
+	// `recorded` holds the teacher model's precomputed outputs for the evaluation rows. It is nil
+	// if choir can run the teacher itself. In that case, the first variant is the teacher.
 	recorded []float32
 
 	// These fields are set only for a model with text encoders.
@@ -42,8 +42,8 @@ type planner struct {
 	progress Progress
 }
 
-// NewPlan validates the configuration and prepares the rows, without training anything. encoders
-// may be nil if the schema uses no text encoders; progress must not be nil.
+// NewPlan validates the configuration and prepares the rows, without training anything. `encoders`
+// may be nil if the schema uses no text encoders. `progress` must not be nil.
 func NewPlan(
 	ctx context.Context, cfg Config, encoders Encoders, progress Progress,
 ) (p *Plan, err error) {

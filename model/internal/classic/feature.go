@@ -14,16 +14,16 @@ import (
 type feature struct {
 	column int  // index of the source column
 	text   bool // whether the value is a category string that is not yet encoded
-	// table maps each category to a number before the steps are applied. missingValue is the number
-	// for a missing category.
+	// `table` maps each category to a number, before any other preprocessing. missingValue is the
+	// number that is used if the category is missing.
 	table        []float32
 	missingValue float32
 	steps        []step
-	// These two fields describe an imputer for strings. The imputer substitutes the string f.fill
-	// for missing values. If f.replaced is not empty, the category with that name is also replaced
-	// by f.fill.
+	// These two fields describe an imputer for strings. `fill` is the string that it substitutes
+	// for missing values. `replaced`, if not empty, names a category that is also replaced by
+	// `fill`.
 	replaced, fill string
-	strict         bool // whether the graph defines no output for a missing category
+	strict         bool // true if the imported graph defines no output for a missing category
 }
 
 // step is an elementwise operation with a constant operand.
@@ -32,7 +32,8 @@ type step struct {
 	operand float32
 }
 
-// Step operations other than the ONNX operators Add, Sub, Mul and Div.
+// Preprocessing operations that a step can apply, in addition to the ONNX operators Add, Sub, Mul
+// and Div.
 const (
 	opTruncate = "truncate" // rounds towards zero
 	opImpute   = "impute"   // replaces a missing value with the operand

@@ -12,14 +12,14 @@ type layer struct {
 	nn.LayerSpec
 	from    []*layer
 	shape   []int       // output shape, channels last
-	tensors [][]float32 // the layer's parameters, in the order of the flat parameters
+	tensors [][]float32 // the layer's parameters, in their order in the model's parameter vector
 
 	indices []int32 // for a gather layer, the indices that it selects
 	// asGather is set on a concat layer that only reorders the values of another layer. It is a
 	// single gather layer with the same output, which may replace the concat layer later.
 	asGather *layer
-	// codes is set on a layer that converts category indices to the numbers that the graph expects.
-	// It lists the converted columns.
+	// `codes` is set only on a layer that converts category indices to the numbers that the
+	// imported graph expects. It lists the columns that the layer converts.
 	codes []*Column
 	// knownBounds is a range that contains all of the layer's outputs. It is nil unless
 	// formula.setBounds has set it.
@@ -187,8 +187,8 @@ func (v value) isBijective() bool {
 }
 
 // makeBijective ensures that v refers to every element of its layer's output exactly once. If
-// necessary, it adds a layer that outputs just the elements of v. An elementwise layer that is
-// added afterwards then computes exactly these elements.
+// necessary, it adds a layer that outputs just the elements of v. An elementwise operation on v can
+// then be applied to the whole layer.
 func (b *builder) makeBijective(v value) (value, error) {
 	if err := chargeBudget(&b.indexBudget, len(v.indices)); err != nil || v.isBijective() {
 		return v, err
@@ -251,8 +251,8 @@ func (b *builder) asChannels(v value, axis int) (value, error) {
 	return b.moveAxis(v, last, axis)
 }
 
-// viewOn appends a layer that keeps the shape of v's layer, and returns the result of applying the
-// new layer to v. v must refer to every element of its layer's output exactly once.
+// viewOn applies a new layer to v and returns the result. The new layer must not change the shape
+// of its input. v must refer to every element of its layer's output exactly once.
 func (v value) viewOn(spec nn.LayerSpec, tensors ...[]float32) value {
 	v.layer = newLayer(spec, v.layer.shape, v.layer)
 	v.layer.tensors = tensors

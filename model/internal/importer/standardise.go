@@ -45,10 +45,10 @@ func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 
 func isRaw(s schemas.Spread) bool { return s.Deviation > 0 }
 
-// rawOutputSpreads finds the outputs of a layer that are still raw (unscaled) values. It returns
-// the mean and standard deviation of each such output, and zero for all other outputs. It returns
-// nil unless the layer outputs a vector. The raw argument holds the results for the preceding
-// layers, by name.
+// rawOutputSpreads returns the mean and standard deviation of each output of a layer that is still
+// a raw (unscaled) value. The entries for other outputs are zero. It returns nil if the layer's
+// output is not a vector. The map `raw` holds the results for the preceding layers, keyed by layer
+// name.
 func rawOutputSpreads(
 	l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread,
 ) (out []schemas.Spread) {
@@ -85,8 +85,7 @@ func unbounded(activation string) bool {
 }
 
 // outputMagnitudes estimates the root mean square of each output of a dense layer, assuming
-// independent inputs. The estimate is zero for outputs that are small enough to need no
-// standardising.
+// independent inputs. It returns zero for outputs that are too small to need standardisation.
 func outputMagnitudes(in []schemas.Spread, dense []float32) []schemas.Spread {
 	const ordinary = 4
 	out := make([]schemas.Spread, len(dense)/(len(in)+1))
@@ -105,9 +104,9 @@ func outputMagnitudes(in []schemas.Spread, dense []float32) []schemas.Spread {
 	return out
 }
 
-// standardise returns the parameters of a scale layer that standardises the raw inputs. The dense
-// argument holds the parameters of the dense layer that follows; standardise adjusts them in place
-// to compensate.
+// standardise returns the parameters of a scale layer that standardises the raw inputs of a dense
+// layer. It also adjusts the dense layer's parameters (`dense`) in place, so that the network's
+// outputs do not change.
 func standardise(in []schemas.Spread, dense []float32) (scale []float32) {
 	units := len(dense) / (len(in) + 1)
 	scale, shift := make([]float32, 2*len(in)), make([]float64, units)

@@ -127,7 +127,8 @@ func (d *dense) int8(ts []flat.Int8Tensor) int8Layer {
 	return &denseInt8{d, newInt8Matrix(ts[0], d.inputs, d.outputs), ts[1].Floats}
 }
 
-// work returns the number of temporary floats: one quantisation scale for each input row.
+// work returns how many floats of scratch space the layer needs. It needs one per input row, to
+// hold the row's quantisation scale.
 func (d *denseInt8) work(batch int) int { return batch * d.positions }
 
 func (d *denseInt8) intWork(batch int) (bytes, words int) {

@@ -17,7 +17,7 @@ import (
 // chunk. This matters because, near the kink of a ReLU, a difference in the last bit could change
 // the whole gradient.
 type clipper struct {
-	chunk   *Trainer        // chunk provides the buffers for the examples that are processed together.
+	chunk   *Trainer        // provides the buffers for one chunk of examples
 	layers  []clippedLayer  // the network's layers, except those that only reshape their input
 	trained []*clippedLayer // the layers whose gradients are summed
 	clip    float64
@@ -25,8 +25,8 @@ type clipper struct {
 	seen    rowSet // scratch space with which c.distinct detects duplicate indices
 
 	rows []int32 // indices of the examples that are queued to be processed together
-	// ends holds, for each queued privacy unit (example or user), the index in rows at which its
-	// examples end.
+	// `ends` has one entry per queued privacy unit (example or user). The entry is the index in
+	// `rows` just after the unit's last example.
 	ends      []int
 	nonFinite []bool // per example in the chunk: whether its loss is NaN or infinite
 	// unitGrad holds the gradient of one privacy unit (example or user). It is zero outside the
@@ -36,8 +36,9 @@ type clipper struct {
 	total         []float64 // running sum of the clipped gradients; see flushEvery
 
 	// The remaining fields are used only if Private.Calibrated is set.
-	// numProbes is the number of labels that are tried on each example to find its largest possible
-	// gradient.
+	//
+	// numProbes is the number of candidate labels that are tried on each example, in order to find
+	// the example's largest possible gradient.
 	numProbes int
 	label     [1]float32 // label holds the candidate label whose gradient is being measured.
 	// maxSquaredNorms holds, for each example in the chunk, the largest squared gradient norm that
@@ -49,9 +50,9 @@ type clipper struct {
 	offset    biasOffset
 }
 
-// flushEvery is the number of clipped gradients that are summed in float32 before the sum is added
-// to a float64 total. If all were summed in float32, rounding errors would grow faster than the
-// sample size.
+// flushEvery is the maximum number of clipped gradients that are summed in float32. Each such
+// partial sum is then added to a float64 total. This limits the rounding error, which in float32
+// alone would grow faster than the number of gradients.
 const flushEvery = 5 * kernel.MaxEvenRows
 
 func newClipper(n *Network) *clipper {
@@ -147,8 +148,8 @@ func (c *clipper) sumDrawn(sum []float32, p *Private) error {
 	return err
 }
 
-// sum writes the sum of the clipped gradients of the sampled privacy units (examples or users) to
-// its first argument. The last argument lists each user's examples, as in Private.Units.
+// sum adds up the clipped gradients of the sampled privacy units (examples or users), and stores
+// the result in the slice `sum`. `units` lists each user's examples, as in Private.Units.
 func (c *clipper) sum(sum, x, y []float32, sample []int32, units [][]int32) {
 	c.reset(sum)
 	if len(sample) <= flushEvery {
@@ -168,8 +169,8 @@ func (c *clipper) reset(sum []float32) {
 	clear(sum)
 }
 
-// flushToTotal adds the clipped gradients of the sampled examples or users to c.total. The first
-// argument is scratch space; it must be zero on entry and is zero on return.
+// flushToTotal adds the clipped gradients of the sampled examples or users to c.total. It uses
+// `sum` as scratch space, which must be zero on entry and is zero again on return.
 func (c *clipper) flushToTotal(sum, x, y []float32, sample []int32, units [][]int32) {
 	total := c.total[:len(sum)]
 	for part := range slices.Chunk(sample, flushEvery) {
@@ -262,9 +263,9 @@ func (c *clipper) addUnit(sum []float32, from, to int) {
 	}
 }
 
-// squaredNorm returns the squared gradient norm of examples [from, to), summed over the layers that
-// can compute the norm without computing the gradient (ghost clipping). The gradients of all other
-// layers are added to c.unitGrad instead.
+// squaredNorm returns the squared gradient norm of examples [from, to). It covers only the layers
+// that can compute this norm without computing the gradient itself (ghost clipping). For all other
+// layers, it computes the gradient and adds it to c.unitGrad.
 func (c *clipper) squaredNorm(from, to int) (squares float64) {
 	for _, l := range c.trained {
 		var ghost float64
@@ -295,12 +296,13 @@ func (c *clipper) addLarge(sum, x, y []float32, rows []int32) {
 	}
 }
 
-// addMaterialised clips the gradient in c.unitGrad, adds it to sum if ok is true, and clears
-// c.unitGrad. It returns the clipping factor.
+// addMaterialised clips the gradient of one example or user, which is stored in c.unitGrad. If `ok`
+// is true, it adds the clipped gradient to `sum`. It then clears c.unitGrad and returns the
+// clipping factor.
 //
-// c.unitGrad does not include the layers that use ghost clipping (see squaredNorm). The squares
-// argument is the unit's squared gradient norm in those layers, and the caller must scale their
-// gradients by the returned factor.
+// Some layers compute only the norm of their gradient (ghost clipping), so c.unitGrad omits them.
+// `squares` is the squared gradient norm of those layers. The caller must scale their gradients by
+// the returned factor.
 func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (factor float32) {
 	if factor = clipFactor(c.materialisedSquaredNorm(squares), c.clip); ok && factor > 0 {
 		for _, r := range c.writtenRanges {

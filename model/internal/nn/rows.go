@@ -19,14 +19,15 @@ var ErrID = errors.New("id out of range")
 type lookup interface {
 	layer
 	rows() (rows, length int)
-	// badID returns the index of the first value in the input that is not a valid id, and the
-	// number of rows in that value's table. The index is -1 if all ids are valid.
+	// badID finds the first input value that is not a valid id. It returns the value's index and
+	// the number of rows in the embedding table that the value refers to. The index is -1 if all
+	// ids are valid.
 	badID(in []float32) (at, rows int)
 	// markRows finds the embedding rows that the given examples read, and adds their indices to the
 	// given set.
 	markRows(in []float32, rows *rowSet)
-	// reads calls the callback for every input column that the layer reads. It passes the column's
-	// index along the last axis and the number of rows in the column's table.
+	// reads calls `each` for every input column that the layer reads. It passes the column's index
+	// along the last axis, and the number of rows in the column's embedding table.
 	reads(each func(column, rows int))
 }
 
@@ -45,8 +46,8 @@ func ID(v float32, rows int) int {
 
 // rowSet is a set of row indices that remembers insertion order. Clearing it takes constant time.
 type rowSet struct {
-	// mark has one entry per possible row. Row i is in the set if mark[i] equals round, so
-	// incrementing round empties the set.
+	// `mark` has one entry per possible row. Row i is in the set if mark[i] equals the counter
+	// `round`. Incrementing that counter therefore empties the set.
 	mark  []uint32
 	round uint32
 	list  []int32

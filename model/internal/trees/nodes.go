@@ -9,7 +9,7 @@ type Node struct {
 	// missing and MissingRight is true.
 	Threshold    int
 	MissingRight bool
-	Set          []byte // for an unordered input, indexed by bin: 1 if the bin goes right
+	Set          []byte // for an unordered input: Set[bin] is 1 if rows in that bin go right
 }
 
 // Roots returns the root of each finished tree. Splits that send all rows left are omitted. The

@@ -27,9 +27,9 @@ func encodedColumns(schema *schemas.Schema) (all []encodedColumn) {
 	return all
 }
 
-// withVectors replaces the texts in a row with their vectors. It must be called from the callback
-// of the read method, which returns any error. It is a separate step so that vectors are looked up
-// only for rows that become examples.
+// withVectors replaces the texts in a row with their embedding vectors. It is a separate step so
+// that rows that do not become examples need no lookup. Call it only from the callback of s.read.
+// If it fails, s.read returns the error.
 func (s *rows) withVectors(row schemas.Row) schemas.Row {
 	for i := 0; i < len(s.encoded) && s.encodeErr == nil && !s.asTexts; i++ {
 		s.encodeErr = s.putVector(&s.encoded[i], row)
@@ -80,8 +80,8 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	return block, err
 }
 
-// HasLargeBacklog reports whether more than embedding.SmallBacklog of the table's rows still lack
-// the vectors that a schema needs.
+// HasLargeBacklog reports whether many of the table's rows still lack the text embeddings that a
+// schema needs. The threshold is embedding.SmallBacklog rows.
 func (r *Reader) HasLargeBacklog(schema *schemas.Schema) bool {
 	return len(encodedColumns(schema)) > 0 &&
 		embedding.Remaining(r.table, schema) > embedding.SmallBacklog

@@ -22,7 +22,7 @@ type Spool struct {
 	dir string
 	box *seal.Box
 
-	mu sync.Mutex // guards the contents of the memory map
+	mu sync.Mutex // guards the contents of `memory`
 	// memory holds the payloads by name if they need not survive a restart. If it is nil, payloads
 	// are stored in files.
 	memory map[string][]byte
@@ -57,9 +57,9 @@ func spoolName(h fedavg.Header) string {
 }
 
 // keepInMemory makes the spool store payloads in memory instead of in files. This is sufficient for
-// a simulation. If a simulated node is killed before its update is accepted, it receives the same
-// task again and computes the same bytes. Every update is therefore accepted eventually, so the
-// node can save its strategy's local state without waiting for a receipt.
+// a simulation: a simulated node that is killed receives the same task again and recomputes the
+// same update. Every update is therefore accepted eventually. As a result, the node can also save
+// its strategy's local state without waiting for a receipt.
 func (s *Spool) keepInMemory() { s.memory = map[string][]byte{} }
 
 func (s *Spool) file(name string) sealedfile.File {

@@ -23,8 +23,8 @@ func NewTask(t *choirv1.Task) Task {
 	return Task{t, s}
 }
 
-// With returns a copy of t that wraps the message whole instead of the original one, without
-// parsing the job again. The two messages may differ only in the job's schema.
+// With returns a copy of t in which the task message is replaced by `whole`. The job is not parsed
+// again, so the two messages may differ only in the job's schema.
 func (t Task) With(whole *choirv1.Task) Task {
 	spec := *t.Spec
 	spec.JobSpec = whole.Job
@@ -45,8 +45,9 @@ type Spec struct {
 	*choirv1.JobSpec
 	Declared jobspec.Declared
 
-	// began is the round number from which the current run of a recurring job counts its training
-	// rounds. 0 means from the job's first round.
+	// `began` is the round number at which the current run of a recurring job began. The run's
+	// training rounds are counted from there. If it is 0, they are counted from the job's first
+	// round.
 	began     uint64
 	privacy   fedavg.Privacy // the job's full privacy settings
 	malformed error          // error from parsing the job's settings

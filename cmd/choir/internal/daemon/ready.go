@@ -19,7 +19,7 @@ import (
 // of orchestrators such as Kubernetes.
 const readyTimeout = 900 * time.Millisecond
 
-// AliveFlag defines the --alive flag of the ready commands.
+// AliveFlag defines the --alive flag of `choir node ready` and `choir coordinator ready`.
 type AliveFlag struct {
 	Alive bool `help:"Check only that the daemon responds (/healthz), for liveness probes. A daemon that is waiting for its peers is alive but not ready."`
 }

@@ -7,9 +7,9 @@ import (
 	"choir.example/internal/job/protect"
 )
 
-// checkWindow validates a private job that reads only recent days (the window key). It checks two
-// requirements that cannot be checked from the JobSpec alone: the table must have a key column, and
-// a recurring job may need public validation rows.
+// checkWindow validates a private job that reads only recent days (the `window` setting). It makes
+// two checks that need more than the JobSpec. First, the table must have a key column. Second, a
+// recurring job that needs public validation rows must have them.
 func (s *Submission) checkWindow() error {
 	if s.file.Window == "" {
 		return nil
@@ -27,7 +27,7 @@ func (s *Submission) checkWindow() error {
 }
 
 // WindowNote returns a note for the operator about a private job that reads only recent days (the
-// window key). It returns "" if the job has no window.
+// `window` setting). It returns "" for other jobs.
 func (s *Submission) WindowNote() string {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || settings.Privacy.Window == 0 {

@@ -83,8 +83,8 @@ type Embedded struct {
 	err     error
 }
 
-// Embed starts converting a data file to an Embedded stream, which writes numbers with decimal
-// points. The caller must call End.
+// Embed starts converting a data file to an Embedded stream. Numbers in the stream always use a
+// decimal point. The caller must call End.
 func Embed(
 	file io.Reader, name string, s *schemas.Schema, format readers.Format, how readers.CSV,
 ) *Embedded {
@@ -138,9 +138,8 @@ func WithImage(values []string, input string, shape []int) ([]string, error) {
 	return values, nil
 }
 
-// WithResized replaces image paths in a list of KEY=VALUE arguments with the resized image data, as
-// WithImage does. It takes the image shape as JSON text, which is how a prediction server reports
-// it.
+// WithResized is like WithImage, but takes the image shape as JSON text. A prediction server
+// reports the shape in that form.
 func WithResized(values []string, input, shape string) ([]string, error) {
 	s := &schemas.Schema{Name: "s", Unit: "u", Label: "l",
 		Columns: []schemas.Column{{Name: "l", Kind: schemas.Boolean}}}

@@ -38,13 +38,12 @@ func TableHint(err error) error {
 // If path is not empty, SchemaOf first applies the schema in that file. The schema's name selects
 // the table unless --table is set.
 //
-// If widen is true, the file's schema extends the table's schema instead of replacing it in two
-// cases:
+// The file's schema normally replaces the table's. If `widen` is true, there are two exceptions:
 //
-//   - The schema's name differs from the table's. Only its categories, ranges and aliases are
-//     added.
-//   - The names are equal and the table has "grow: true". Nothing is removed from the table's
-//     schema.
+//   - If the two schemas have different names, only the file's categories, ranges and aliases are
+//     added to the table's schema.
+//   - If they have the same name and the table has "grow: true", nothing is removed from the
+//     table's schema.
 func (f TableFlag) SchemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
 ) (localnode.Data, *schemas.Schema, error) {
@@ -131,9 +130,12 @@ func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	return names
 }
 
-// widened returns the schema to set on an existing table when an import supplies a schema file.
-// Depending on the table, this is the current schema (held) extended by the new one, the new schema
-// with the table's aliases, or the new schema unchanged.
+// widened returns the new schema of an existing table when an import supplies a schema file. `held`
+// is the table's current schema. Depending on the table, the result is one of the following:
+//
+//   - the current schema, extended by the file's schema
+//   - the file's schema, with the table's aliases added
+//   - the file's schema, unchanged
 func widened(
 	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema,
 	rows bool,
@@ -158,10 +160,10 @@ func widened(
 	return schema, nil
 }
 
-// reportNewTable handles an import that added a table to a node that already had other tables.
-// After a successful import, it prints a note. After a failed import, it drops the empty new table,
-// because all later commands would otherwise need --table. It keeps that table if the node has no
-// rows at all, so that the next attempt can use the table's schema.
+// reportNewTable handles an import that added a table to a node that already had tables. If the
+// import succeeded, it prints a note. If the import failed, it drops the empty new table, which
+// would otherwise force all later commands to use --table. The exception is a node without any
+// rows: it keeps the new table, so that a retry can reuse the schema.
 func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,

@@ -20,7 +20,7 @@ import (
 // value is a raw value in its physical Parquet type.
 type value struct {
 	n int64  // an integer, a boolean, or the bits of a float
-	b []byte // the bytes of any other type
+	b []byte // the value's bytes, for all other types
 }
 
 // cellsOf returns the function that converts an element's values to cells. It returns nil if the
@@ -80,8 +80,9 @@ func logical(e *format.SchemaElement) format.LogicalTypeValue {
 	return nil
 }
 
-// counts returns the function that converts values to text cells for a Parquet logical type that is
-// stored as an integer: integers, dates, times and timestamps. It returns nil for other types.
+// counts returns a function that formats Parquet values as text cells. It handles the logical types
+// that are stored as integers: integers, dates, times and timestamps. It returns nil for other
+// types.
 func counts(l format.LogicalTypeValue, t format.Type, zone *time.Location) func(value) grid.Cell {
 	switch l := l.(type) {
 	case *format.IntType:
@@ -168,8 +169,8 @@ func uuid(v value) grid.Cell {
 	return text(fmt.Sprintf("%x-%x-%x-%x-%x", v.b[:4], v.b[4:6], v.b[6:8], v.b[8:10], v.b[10:]))
 }
 
-// decimal formats a DECIMAL value. The scale argument is the number of digits after the decimal
-// point. Trailing zeros are trimmed, because databases export ids as 77.000000000.
+// decimal formats a DECIMAL value that has `scale` digits after the decimal point. It trims
+// trailing zeros, because databases may export the id 77 as 77.000000000.
 func decimal(v value, whole bool, scale int) grid.Cell {
 	x := big.NewInt(v.n)
 	if len(v.b) > 64 {

@@ -203,11 +203,11 @@ func isLetter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
 type gbkStats struct {
 	all, broken int
 	common      int // characters in GB 2312
-	// late counts the frequent Chinese characters whose first byte is above 0xC8. Korean syllables
-	// do not use that range.
+	// `late` counts the frequent Chinese characters whose first byte is above 0xC8. Korean
+	// syllables do not use that range.
 	late int
-	// neighbours counts the characters that follow another multibyte character, or that are a
-	// common word by themselves.
+	// `neighbours` counts the characters that seem to be part of a word. Such a character follows
+	// another multibyte character, or is a common one-character word.
 	neighbours int
 	inWords    int // characters between Latin letters
 	japanese   int // characters with a Shift JIS lead byte, which is rare in GBK

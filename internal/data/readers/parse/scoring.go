@@ -16,17 +16,19 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Scoring is the state shared by the parser and a caller that runs batch prediction on a file. Rows
-// are parsed like the inputs of a prediction request: the label and other columns that the model
-// does not need are skipped, no history is derived from earlier rows, and the schema is not
-// extended. If the schema sets Grow, the only effect is that categories match regardless of case
-// and spaces. Any number of rows may be invalid.
+// Scoring is the state that the parser shares with its caller during batch prediction.
+//
+// In this mode, rows are parsed like the inputs of a prediction request. The parser skips the
+// columns that the model does not need, including the label. It derives no history from earlier
+// rows, and never extends the schema. The schema's Grow setting only makes categories match
+// regardless of case and spaces. Any number of rows may be invalid.
 //
 // The parser sets Layout and Cells before it delivers a row, whether valid or invalid. It also sets
 // Layout for a file without rows.
 type Scoring struct {
-	// Unknown is called for each value in the current row that the schema does not cover, with the
-	// reason and the value used instead. If Unknown is nil, such a value makes the row invalid.
+	// Unknown is a callback for values that the schema does not allow, such as an unlisted
+	// category. It receives the column, the reason and the substitute value. If Unknown is nil,
+	// such a value makes the row invalid.
 	Unknown func(column, why, taken string)
 
 	dialects.Layout
@@ -39,9 +41,9 @@ type Scoring struct {
 type scoringState struct {
 	*Scoring
 	unread  []bool // per column, true if the model does not need it
-	history int    // index of the history column that a node fills in for the row owner; -1 if none
-	// words holds one map per column, for matching values regardless of case. Each map leads from a
-	// category, or its case-folded form, to the category as the schema lists it.
+	history int    // index of the column that holds the row owner's history; -1 if none
+	// `words` is used to match categories regardless of case. It has one map per column. The keys
+	// are the categories and their case-folded forms, and the values are the schema's spellings.
 	words       []map[string]string
 	percent     []bool // per column, true if an earlier value had a per cent sign
 	keysChecked bool   // true once the keys of a JSON file have been checked
@@ -68,8 +70,8 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 			sc.words[k] = foldedIndex(col.Categories)
 		}
 	}
-	// During batch prediction, Grow does not extend the schema. It is set so that the file may have
-	// extra columns and lack optional ones.
+	// Set Grow so that the file may have extra columns and may lack optional ones. This does not
+	// extend the schema, which never grows during batch prediction.
 	s.Grow = true
 	p.scoring, p.Unlabelled, p.Positive, p.Growth = sc, true, "", nil
 	return p, &s
@@ -106,7 +108,7 @@ func (sc *scoringState) clear(row schemas.Row, places []int) {
 	}
 }
 
-// text parses a normalised field as the input of a prediction request.
+// text parses a normalised text field of column k, using the rules for prediction requests.
 func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float64) error {
 	if words := sc.words[k]; words != nil && text != "" {
 		word, listed := words[text]
@@ -129,7 +131,7 @@ func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float
 	return err
 }
 
-// value parses a string or a JSON value as the input of a prediction request.
+// value parses a string or JSON value of column k, using the rules for prediction requests.
 func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) error {
 	var unseen schemas.Unseen
 	if sc.Unknown != nil {
@@ -138,13 +140,14 @@ func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) e
 	return schemas.FromInput(s, k, v, into, unseen)
 }
 
-// maxFraction is the largest Max that schema inference gives to a column of fractions between 0 and
-// 1. A column whose Max does not exceed it is assumed to hold fractions.
+// maxFraction is used to recognise columns of fractions between 0 and 1. A column is assumed to
+// hold fractions if its Max is at most maxFraction. Schema inference never gives such a column a
+// larger Max.
 const maxFraction = 2
 
-// checkPercent rejects a percentage in a column of fractions, and vice versa. An import rejects the
-// whole file in this case, but batch prediction rejects only the row. x is the parsed value of
-// text. sc may be nil.
+// checkPercent rejects a percentage in a column of fractions, and a fraction in a column of
+// percentages. Only the row is rejected, whereas an import would reject the whole file. `text` is
+// the field and x is its parsed value. sc may be nil.
 func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x float64) error {
 	if sc == nil || c.Kind != schemas.Numeric || text == "" {
 		return nil
@@ -184,9 +187,9 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 	return all, absent
 }
 
-// checkInputs checks that a file for batch prediction has enough of the model's input columns, and
-// returns the indexes of the columns that it lacks. It returns an error if a required input or
-// every input is absent. It also does so if most inputs are absent, unless AsIs is set.
+// checkInputs returns the indexes of the model's input columns that are absent from a file for
+// batch prediction. It returns an error if a required input is absent, or if all inputs are. Unless
+// the AsIs option is set, it also returns an error if most inputs are absent.
 func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, sc := f.schema, f.fields.config.scoring
 	all, absent := sc.inputs(s, has)
@@ -251,9 +254,9 @@ func (f *tableReader) setLayout() {
 	sc.DecimalComma = t.Separator == ';' && numbers.decimalComma >= numbers.decimalPoint
 }
 
-// setTypedLayout chooses the CSV dialect for the output of batch prediction when the input is a
-// workbook or a Parquet file. For a workbook, it follows the dialect of the table's earlier
-// imports.
+// setTypedLayout chooses the CSV dialect in which batch prediction writes its output, if the input
+// is a workbook or a Parquet file. For a workbook, it uses the same dialect as the files that were
+// imported into the table earlier.
 func (f *tableReader) setTypedLayout() {
 	config, rows := &f.fields.config, f.table.typed
 	sc, sheet := config.scoring, rows.Workbook
@@ -272,7 +275,8 @@ func (f *tableReader) setTypedLayout() {
 	}
 }
 
-// reportCells passes the cells of the current row to a batch prediction caller.
+// reportCells stores the cells of the current row in Scoring.Cells, where the caller of batch
+// prediction can read them.
 func (t *Table) reportCells(fields []string) {
 	if t.scoring == nil {
 		return
@@ -289,9 +293,9 @@ func (t *Table) reportCells(fields []string) {
 	}
 }
 
-// afterRow runs during batch prediction, after each row and at the end of the file. It copies the
-// file's encoding to the Scoring state. It returns an error as soon as earlier rows turn out to
-// have been parsed with the wrong format. sc may be nil.
+// afterRow is called during batch prediction, after each row and at the end of the file. It stores
+// the file's encoding in sc.Encoding. It returns an error if the rows read so far show that earlier
+// rows were parsed with the wrong format. sc may be nil.
 func (sc *scoringState) afterRow(f *rowReader) error {
 	if sc == nil {
 		return nil

@@ -177,8 +177,8 @@ func (db *DB) prepare(fresh bool) error {
 	if err != nil && !diskspace.IsFull(err) {
 		return err
 	}
-	// A missing key file can mean that the creation of the store was interrupted, so the store is
-	// then allowed to have no buckets yet.
+	// If the key file is missing, the creation of the store may have been interrupted. In that
+	// case, treat the store as new, so that missing bbolt buckets are not an error.
 	if err := db.upgradeLayout(fresh || missing != nil, missing); err != nil {
 		return err
 	}
@@ -204,10 +204,10 @@ func (db *DB) prepare(fresh bool) error {
 	return nil
 }
 
-// upgradeLayout creates the buckets of the current file format, if the store is new or has the
-// previous format (layout 2). It returns an error if buckets are missing or the format is not
-// supported. The missing argument is the error from openKeyFile if the key file does not exist, and
-// nil otherwise.
+// upgradeLayout creates the bbolt buckets of the current file format if the store is new or has the
+// previous format (version 2). It returns an error if required buckets are absent or the format is
+// not supported. If the key file does not exist, `missing` is the error from opening it; otherwise
+// it is nil.
 func (db *DB) upgradeLayout(fresh bool, missing error) error {
 	found := ""
 	err := db.view(func(btx *bbolt.Tx) error {
@@ -257,7 +257,7 @@ func isLayout(text string) bool {
 }
 
 // isFlippedLayout reports whether text looks like a damaged copy of the current format version.
-// That is the case if it differs from layout or journalLayout in exactly one bit.
+// That is the case if it differs in exactly one bit from the constant `layout` or `journalLayout`.
 func isFlippedLayout(text string) bool {
 	b := []byte(text)
 	return flipBack(b, func() bool { return string(b) == layout || string(b) == journalLayout })
@@ -286,8 +286,8 @@ func (db *DB) makeBuckets(key keyName) error {
 	})
 }
 
-// loadState loads the initial state from the file. The missing argument is the error from
-// openKeyFile if the key file does not exist, and nil otherwise.
+// loadState loads the initial state from the database file. If the key file does not exist,
+// `missing` is the error from opening it; otherwise it is nil.
 func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 	st := &State{}
 	if err := db.loadSchema(btx, st); err != nil {

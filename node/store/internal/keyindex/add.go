@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Add inserts entries, replacing existing entries with the same keys. The argument n is their
-// approximate number. The iterator function must yield the entries in strictly increasing key
-// order. After an error, the index and its values must be discarded.
+// Add inserts entries, and replaces existing entries that have the same keys. The iterator `each`
+// must yield the entries in strictly increasing key order, and n is their approximate number. After
+// an error, the caller must discard the index and its stored data.
 func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
 	if n == 0 {
 		return nil
@@ -47,7 +47,8 @@ func (x *Index) Add(n int, each func(add func(Entry) error) error) error {
 // writer merges new entries and existing runs (sorted sequences of entries) into a single new run.
 type writer struct {
 	*Index
-	// older holds a reader for each existing run that still has entries to merge, newest first.
+	// `older` holds a reader for each existing sorted run that still has entries to merge. The
+	// newest run comes first.
 	older []*reader
 	run   *run
 	page  []byte

@@ -50,7 +50,7 @@ func (k Key) compare(other Key) int {
 	return cmp.Compare(k.Low, other.Low)
 }
 
-// Entry records which block received the row with a key, and when that key was first seen.
+// Entry records which block holds the row with a given key, and when that key was first seen.
 type Entry struct {
 	Key
 	Place uint64 // identifies the row's block; less than 2^48
@@ -60,7 +60,7 @@ type Entry struct {
 const (
 	keyBytes    = 12
 	entryBytes  = keyBytes + 12
-	pageEntries = 670 // so that an encrypted index page fills four 4 KiB disk pages
+	pageEntries = 670 // chosen so that an encrypted index page fills four 4 KiB disk pages
 	ratio       = 4
 )
 
@@ -141,9 +141,9 @@ func (x *Index) Find(key Key) (_ Entry, found bool, err error) {
 	return Entry{}, false, nil
 }
 
-// Each calls the do callback for every entry, starting with the most recently written sorted run. A
-// key whose Place has changed may be visited more than once, because an older run may still hold
-// its previous entry.
+// Each calls `do` for every entry, starting with the newest sorted run. If a key has moved to
+// another block, an older run may still hold its previous entry. Such a key is visited more than
+// once.
 func (x *Index) Each(do func(Entry) error) (err error) {
 	var page []byte
 	for _, r := range slices.Backward(x.runs) {
@@ -161,8 +161,8 @@ func (x *Index) Each(do func(Entry) error) (err error) {
 	return nil
 }
 
-// search returns the index of the first element of b whose key is at least the given key. The size
-// argument is the length of an element in bytes.
+// search returns the index of the first element in b whose key is not less than `key`. Each element
+// is `size` bytes long.
 func search(b []byte, size int, key Key) int {
 	return sort.Search(len(b)/size, func(i int) bool { return KeyOf(b[i*size:]).compare(key) >= 0 })
 }

@@ -11,10 +11,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Rebuild repairs a table whose file has damaged pages, or damage in its index of blocks and
-// imports. It salvages the readable data into a new file and runs RepairTable on that file. It then
-// passes the new file's path to the install callback, which must replace the old file with the new
-// one. The live argument is the open table, or nil if the table could not be opened.
+// Rebuild repairs a table whose file has damaged pages or a damaged index of blocks and imports. It
+// copies the readable data to a new file and runs RepairTable on that file. It then calls `install`
+// with the new file's path, and `install` must replace the old file. `live` is the open table, or
+// nil if the table could not be opened.
 func Rebuild(
 	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table,
 	r *Repair, dryRun bool, install func(path string) error,

@@ -154,9 +154,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 }
 
 // workDir returns the demo's working directory and the path of the HTML report. The directory is
-// the value of --keep, or else a temporary directory. The returned cleanup function removes a
-// temporary directory. Call cleanup(true) to keep the report, or cleanup(false) if no report was
-// written.
+// temporary unless --keep names one. The returned `cleanup` function removes the directory if it is
+// temporary. Pass true to `cleanup` if a report was written, so that the report is kept.
 func (c *Command) workDir() (dir, report string, cleanup func(made bool) error, err error) {
 	if c.Keep != "" {
 		if entries, err := os.ReadDir(c.Keep); err == nil && len(entries) > 0 {

@@ -144,9 +144,9 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 	return shops, nil
 }
 
-// printShopNames explains how rows are assigned to shops when all shops share one file. If each
-// shop has a single value of the --nodes-by column, it prints that value for the shops whose names
-// differ from it.
+// printShopNames explains how the rows of a single file are assigned to shops by the --nodes-by
+// column. If each shop corresponds to one value of that column, it also lists the shops whose name
+// differs from their value.
 func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	if len(shops[0].Rows.Values) > 1 {
 		fmt.Fprintf(t.Err, "note: the values of column %s are grouped into %d nodes; see %s\n",
