@@ -131,16 +131,16 @@ func requestedAttempts(req *choirv1.GetJobRequest, j *state.Job) attemptRange {
 	return attemptRange{max(0, to-int(req.Last)), to}
 }
 
-// maxResentAttempts limits the size of a WatchJob message that must repeat all of a job's attempts.
-// This number of attempts takes about 1 MB.
+// maxResentAttempts is the maximum number of attempts in a WatchJob message that resends a job's
+// whole history. Such a message is then at most about 1 MB.
 const maxResentAttempts = 8192
 
-// unsentAttempts returns the range of a job's attempts that WatchJob must send next. The sent
-// argument is the job as the client last received it. The range covers new attempts and those that
-// were still open then.
+// unsentAttempts returns the range of a job's attempts that WatchJob must send next. `sent` is the
+// version of the job that the client last received. The range covers the attempts that were still
+// open in that version, and all newer attempts.
 //
-// Attempts are identified by their index in the job's history. If the job has dropped old attempts
-// since, the indexes have shifted, so the range covers all attempts.
+// Attempts are identified by their index in the job's history. Dropping old attempts from the
+// history shifts the indexes, so in that case the range covers all attempts.
 func unsentAttempts(sent, j *state.Job) (attemptRange, error) {
 	switch {
 	case sent.Dropped == j.Dropped:

@@ -12,8 +12,8 @@ const (
 	// eagerOffers is how many times a new roster is sent without delay to a node with an older
 	// protocol. It is sent more than once because a reply may be lost.
 	eagerOffers = 4
-	// offerInterval is the minimum time before the roster is sent to such a node again, once it has
-	// been sent eagerOffers times.
+	// offerInterval is the minimum time between two sends of a roster to a node with an older
+	// protocol. It does not apply to the first few sends (see eagerOffers).
 	offerInterval = 30 * time.Minute
 )
 
@@ -36,8 +36,8 @@ func (c nodesService) offerRoster(
 	// prevent that, limit how often it is sent a roster.
 	switch count, due := c.rosterOffers.next(node, req.Roster, r, now); {
 	case !due:
-		// The node still has an outdated roster and could not verify new releases, so announce
-		// none.
+		// Do not tell the node about releases. Its roster is still outdated, so it could not verify
+		// them.
 		reply.Releases = nil
 	case count%2 == 0 && req.Roster > 0:
 		reply.Roster = c.rosterAfter(req.Roster, r)
@@ -48,9 +48,9 @@ func (c nodesService) offerRoster(
 }
 
 // rosterAfter returns an intermediate roster for a node that may be too far behind to accept the
-// current one. The held argument is the node's roster version. The result is the oldest newer
-// roster that a majority of its own coordinators has signed. If there is none, it is the current
-// roster.
+// current one. `held` is the version of the node's roster. The result is the first roster after
+// that version that was signed by a majority of the coordinators listed in it. If there is none,
+// the result is the current roster.
 func (c nodesService) rosterAfter(held uint64, present *signedRoster) []byte {
 	for _, l := range c.replica.State().RosterChain {
 		if r := l.Roster; held < r.Version && r.Version < present.Version && r.SignedByMajorityOf(r) {

@@ -38,7 +38,7 @@ type LocalConfig struct {
 // external program cannot call a Go function.
 type gradientCorrection struct {
 	mu      float64
-	shifted bool // whether the correction has a constant term (LocalConfig.Shift)
+	shifted bool // whether a constant (LocalConfig.Shift) is added to each gradient
 }
 
 // addProximalTerm adds FedProx's proximal term to the node's loss.
@@ -50,8 +50,8 @@ func (l *Local) addProximalTerm(mu float64) {
 type externalEngine struct {
 	*Client
 	inPlace bool // whether train stores the delta directly in local.Params; see begin
-	// copied is a reusable buffer for values that quantisation would otherwise overwrite while
-	// reading them.
+	// `copied` is a reusable buffer for a copy of the values to be quantised. Without the copy,
+	// quantisation would overwrite its own input.
 	copied []float32
 }
 
@@ -72,9 +72,10 @@ func (c *externalEngine) unaliased(part []float32) []float32 {
 	return c.copied
 }
 
-// begin sets up the client's buffers for one update. External models may be large, so begin uses a
-// single buffer if w.Spend is set and the strategy needs only the delta. That buffer first holds
-// the global model, then the delta, and finally the quantised delta.
+// begin sets up the client's buffers for one update. External models may be large, so begin reuses
+// the global model's buffer if it can. That buffer then receives the delta, and finally the
+// quantised delta. Reuse requires the caller's permission (w.Spend) and a strategy that needs only
+// the delta.
 func (c *externalEngine) begin(w *Work) error {
 	if w.Trainer == nil {
 		return model.ErrExternal

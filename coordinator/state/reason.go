@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Apply stores explanations, such as why a job failed, in the state. Replaying the Raft log must
-// reproduce these texts exactly, even in a later version of choir. Apply therefore uses only those
-// messages of package reasons whose wording never changes. Any literal text that Apply inserts into
-// them must not be reworded either.
+// The Apply function stores explanations in the state, such as why a job failed. Replaying the Raft
+// log must reproduce these texts exactly, even in a later version of choir. Apply therefore uses
+// only messages with frozen wording from the `reasons` package. Do not reword the string literals
+// that Apply inserts into these messages either.
 
 // MaxReason is the maximum length, in bytes, of the reason why a job or round ended.
 const MaxReason = 4096

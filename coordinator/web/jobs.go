@@ -26,8 +26,8 @@ type jobRow struct {
 	Trained, Of         uint64
 	Doing               string // text that describes the progress of the open round
 	Release             uint64
-	// Figure is the main metric of the job's release. If there is none, it is the metric of the
-	// last model that a round evaluated.
+	// Figure is the main metric of the job's release. If no release provides one, Figure comes from
+	// the last round that evaluated a model.
 	Figure metricValue
 }
 

@@ -26,9 +26,10 @@ type Masking struct {
 // attempt in place until the attempt ends.
 type Maskings map[string]*Masking
 
-// pendingKeyPrefix marks a special entry in Maskings. If a job has new settings that have not taken
-// effect yet, the entry for this prefix plus the job's name records whether they enable secure
-// aggregation. The key cannot collide with a job's name, because names contain no spaces.
+// pendingKeyPrefix starts the key of a special entry in Maskings, for a job whose new settings have
+// not taken effect yet. The key is this prefix followed by the job's name. The entry records
+// whether the new settings enable secure aggregation. Job names contain no spaces, so they cannot
+// collide with such a key.
 const pendingKeyPrefix = "update of "
 
 // Read processes the next record of a verified log.

@@ -1,27 +1,28 @@
 package kernel
 
-// Panels is a matrix stored in a cache-friendly layout for repeated products. It is split into
-// panels of a few columns, and each panel is contiguous in memory.
+// Panels is a matrix stored in a cache-friendly layout for repeated multiplication. It is split
+// into panels of a few columns, and each panel is contiguous in memory.
 //
-// Tile kernels read down the columns of b. In a wide row-major matrix, each step would touch a
-// different memory page. With rows of 1,024 floats, each step would also map to the same cache set.
+// The layout helps because multiplication kernels read down the columns of the right-hand matrix.
+// In a wide row-major matrix, each read would touch a different memory page. With rows of 1,024
+// floats, all reads would also map to the same cache set.
 type Panels struct {
 	data     []float32
 	k, n     int
-	backward bool // true if products start with the last panel
+	backward bool // true if matrix multiplication reads the panels from last to first
 }
 
-// Reversed returns the same matrix, but its products read the panels in the opposite order. The
-// results are bit-identical. If a caller alternates between the two orders, each product starts
-// with the panels that the previous one left in the cache.
+// Reversed returns the same matrix, except that multiplications read its panels in the opposite
+// order. The results are bit-identical. A caller can alternate between the two orders, so that each
+// multiplication starts with the panels that are still in the CPU cache.
 func (b Panels) Reversed() Panels {
 	b.backward = !b.backward
 	return b
 }
 
-// panelWidth returns the number of columns in one panel of a Panels matrix. With assembly kernels,
-// it matches the width of the kernel that computes the most rows at once. The pure Go
-// implementation is faster with long rows, so its panels are wider.
+// panelWidth returns the number of columns in one panel of a Panels matrix. If assembly kernels are
+// in use, this is the width of the kernel that processes the most rows at a time. The pure Go
+// implementation uses wider panels, because it is faster with long rows.
 func panelWidth() int {
 	if active.width == 1 {
 		return 256

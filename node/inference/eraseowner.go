@@ -15,13 +15,12 @@ import (
 // tables.
 func (s *Server) FindOwner(o *store.Owned) { s.recent.search(o, s.deps.Now(), false) }
 
-// Forget calls the change function, which hides or destroys rows in the tables. It then reloads the
+// Forget calls `change`, a function that hides or destroys rows in the tables. It then reloads the
 // customer histories that recommenders keep in memory, so that the histories no longer contain
-// those rows when Forget returns. Predictions continue during the call, and use the old histories
-// until the new ones are loaded.
+// those rows. Predictions use the old histories until the new ones are loaded.
 //
-// If the erased argument is not nil, Forget also evicts the cached predictions of the customer that
-// it describes. Forget must not be called concurrently.
+// If `erased` is not nil, it identifies a customer whose cached predictions Forget also evicts.
+// Forget must not be called concurrently.
 func (s *Server) Forget(erased *store.Owned, change func() error) error {
 	var all []*histories
 	for _, m := range s.models() {
@@ -50,14 +49,12 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 // long.
 const searchBatchSize = 512
 
-// search finds the cached predictions of the row owner (customer) that o describes, and adds them
-// to o. If the erase argument is true, it also evicts those predictions and overwrites their
-// inputs.
+// search finds the cached predictions of the customer that o describes, and adds them to o. If
+// `erase` is true, it also evicts those predictions and overwrites their inputs.
 //
-// The node also reports how many cached rows have no owner. One prediction can contain both such
-// rows and rows of the erased owner. If evicting it lowered the reported number, that would reveal
-// that the node had data about the owner. The ownerless rows are therefore still counted until the
-// prediction would have expired.
+// The node also reports how many cached rows belong to no customer. An evicted prediction may
+// contain such rows, and a drop in their number would reveal that the node had data about the
+// erased customer. These rows therefore stay in the count until the prediction would have expired.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 	tests := map[modelRef]func(id func() string, at time.Time, row schemas.Row) bool{}
 	m.mu.Lock()
@@ -84,8 +81,9 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		schema := k.model.Schema
 		k.refs = 0
 		if k.extended != nil {
-			// This prediction was also parsed with the table's additional columns. Search that
-			// version of its rows, because it holds owner ids that the release's schema may lack.
+			// The inputs of this prediction were parsed twice: with the release's schema, and with
+			// the table's additional columns. Search the second version, because it holds owner ids
+			// that the first may lack.
 			schema, values = k.extended, values[r.count*r.width:]
 		}
 		if tests[k] == nil {
@@ -121,8 +119,8 @@ func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
 }
 
 // hasZonelessTime reports whether the inputs contain a time that is written as text without a time
-// zone. It examines the values that readRows stores in the space argument, so readRows must be
-// called first.
+// zone. Call readRows first, because this function examines the values that readRows stores in the
+// scratch buffer (`space`).
 func hasZonelessTime(schema *schemas.Schema, in inputs, space *scratch) bool {
 	for i := range schema.Columns {
 		c := &schema.Columns[i]

@@ -70,9 +70,9 @@ func preserveItemIntegers(body []byte, parameters any) (err error) {
 	return nil
 }
 
-// integers converts a tensor of integers to float64 values, and stores them in x. The at function
-// returns integer i. If any integer is too large for a float64 to hold exactly, the result holds
-// all values as exact JSON numbers instead.
+// integers converts a tensor of integers to float64 values, and stores them in x. at(i) returns the
+// tensor's i-th integer. If the conversion would round any integer, the result holds all values as
+// exact JSON numbers instead.
 func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	for i := range x {
 		x[i] = float64(at(i))

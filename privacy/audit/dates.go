@@ -7,9 +7,9 @@ import (
 
 const dayMS = 24 * 3600e3
 
-// Dated is a log record that sets the UTC date of the records after it, according to a
-// coordinator's clock. On each day, it is written before the first record that opens a round or
-// describes a person's action.
+// Dated is a log record that sets the UTC date of the records after it. The date comes from a
+// coordinator's clock. A Dated record is written before each day's first record about the start of
+// a round or about a person's action.
 type Dated struct{ TimeMS int64 }
 
 func (r *Dated) visit(v visitor) { v.int(&r.TimeMS) }
@@ -51,9 +51,9 @@ func (d *dates) read(index int, r Record) {
 	}
 }
 
-// timeOf returns a record's timestamp, or false if records of its kind do not set the log's date.
-// Every record that introduces a coordinator's certificate sets the date. The log's last date is
-// therefore never earlier than the date on which a coordinator's certificate became valid.
+// timeOf returns the timestamp of a record that sets the log's date. For other kinds of record, ok
+// is false. All records that introduce a coordinator's certificate set the date, so that the log's
+// last date is never before the start of a certificate's validity.
 func timeOf(r Record) (ms int64, ok bool) {
 	switch r := r.(type) {
 	case *Dated:

@@ -42,29 +42,32 @@ const (
 	tailStart = 6 // distance from the mean to the tail, in standard deviations
 )
 
-// A cover is a set of disjoint cells of equal area that covers the region under the right half of a
-// Gaussian curve. Rejection sampling picks a uniform point in a uniformly chosen cell, and accepts
-// its x if the point is under the curve. The probability of x is then proportional to the curve's
-// height.
+// A cover is a set of disjoint cells of equal area. Together, the cells contain the whole region
+// under the right half of a Gaussian curve. Rejection sampling picks a cell and then a point (x, y)
+// in that cell, both uniformly at random. It accepts x if the point is under the curve. The
+// probability of x is thus proportional to the curve's height at x.
 //
 // Cells are stacked in columns, and numbered in this order:
 //
-//   - Inner cells, about 97 %, lie wholly under the curve and need no test.
+//   - Inner cells, about 97 %, lie wholly under the curve, so their points are always accepted.
 //   - Edge cells may be crossed by the curve.
 //   - One tail cell covers everything to the right of the columns. It is an infinite row of blocks,
-//     each half as high as the previous one. The first block is at least 2^-(cellBits+blockBits+1)
-//     = 2^-23 high, where the curve is below exp(-18) < 2^-25, and the curve falls faster than the
-//     blocks.
-//   - The remaining cell numbers are rejected.
+//     each half as high as the previous one.
+//   - The remaining numbers belong to no cell, and are rejected.
+//
+// The tail's blocks always reach above the curve. The first block is at least
+// 2^-(cellBits+blockBits+1) = 2^-23 high, while the curve there is below exp(-18) < 2^-25. Further
+// right, the curve falls faster than the blocks.
 type cover struct {
 	curve     gaussianCurve
 	widthBits int    // each column of cells is 2^widthBits integers wide
-	columns   uint64 // number of columns of cells
-	// Each cell is 1/levels high, where the curve's peak has height 1. The value is less than the
-	// total number of cells.
+	columns   uint64 // number of columns in which the cells are stacked
+	// `levels` is the number of stacked cells needed to reach the height of the curve's peak. It is
+	// less than the total number of cells.
 	levels uint64
-	inner  uint64        // number of cells that lie wholly under the curve
-	column [cells]uint16 // column index of each cell, except the tail cell
+	inner  uint64 // number of cells that lie wholly under the curve
+	// for each cell except the tail cell, the index of the column that contains it
+	column [cells]uint16
 	// level holds the vertical position of each edge cell (a cell that the curve may cross),
 	// counted from the bottom of its column.
 	level []uint16
@@ -80,8 +83,9 @@ func newCover(curve gaussianCurve) *cover {
 		low[i], _ = curve.bounds((i+1)<<c.widthBits - 1)
 		area += high[i]
 	}
-	// Make the cells as small as their fixed total number allows. Reserve one cell per column,
-	// because column heights are rounded up to whole cells, and one more cell for the tail.
+	// The total number of cells is fixed. Choose the smallest cell height at which they still cover
+	// the curve. Reserve one cell for the tail, and one per column because column heights are
+	// rounded up to whole cells.
 	c.levels = (cells - c.columns - 1) << heightBits / area
 	for i := range c.columns {
 		for range low[i] * c.levels >> heightBits {
@@ -98,8 +102,9 @@ func newCover(curve gaussianCurve) *cover {
 	return c
 }
 
-// try makes one attempt at rejection sampling. The lowest bits of a random word select the cell,
-// the next bits select the position in the column, and the highest bit is the sign.
+// try makes one attempt to draw Gaussian noise by rejection sampling. It uses a random 64-bit word
+// to pick a point in the cover. The lowest bits select a cell, and the next bits select the
+// horizontal position in that cell. The highest bit gives the sign of the noise.
 func (c *cover) try(s *Source) (noise int64, ok bool) {
 	w := s.word()
 	cell, tail := w%cells, c.inner+uint64(len(c.level))

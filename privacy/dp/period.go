@@ -44,11 +44,11 @@ func (w Window) bounds() (from, to Day) {
 }
 
 // Counts holds a counter for each day, such as how often a privacy cost was charged to that day's
-// rows. Counters start at 0 and saturate at MostCount. Raise modifies a Counts in place; Add and
-// Max return a new one.
+// rows. Counters start at 0 and saturate at MostCount. The Raise method modifies a Counts in place,
+// whereas Add and Max return a new one.
 //
-// Only the days on which the count changes are stored. For a job that runs daily over a sliding
-// window, memory use therefore stops growing once the job has run for twice the window's length.
+// To save memory, Counts stores only the days whose count differs from the previous day's. For
+// example, consider a daily job that reads the last n days. Its Counts stops growing after 2n days.
 type Counts struct{ steps []step }
 
 // A step marks a day on which the count in a Counts changes. The count is n from that day until the
@@ -113,16 +113,16 @@ func (c Counts) Add(w Window, n int64) Counts {
 	return c
 }
 
-// Raise is like Add but modifies c in place, so it spends no time copying the days before the
-// window. Copies that were not made with Clone become invalid.
+// Raise is like Add but modifies c in place, which avoids copying the counts of the days before w.
+// It invalidates any shallow copies of c; use Clone to make an independent copy.
 func (c *Counts) Raise(w Window, n int64) {
 	if n < 0 || n > MostCount {
 		n = MostCount
 	}
 	first, end := w.bounds()
 	i, j := c.after(first-1), c.after(end)
-	// Rebuild the steps starting with the last one before the window. Counts.set needs that step to
-	// detect whether the count changes on the window's first day.
+	// Rebuild the affected part of c.steps, starting at the last entry before the window.
+	// Counts.set needs that entry to detect whether the count changes on the window's first day.
 	before := max(i-1, 0)
 	part := Counts{append(make([]step, 0, j-before+2), c.steps[before:i]...)}
 	part.set(first, c.On(first)+n)
@@ -148,8 +148,8 @@ func (c *Counts) set(d Day, n int64) {
 	}
 }
 
-// changes finds the days in the window on which the count changes, apart from the window's first
-// day, and appends them to the given slice.
+// changes appends to `days` each day in w whose count differs from the previous day's. It never
+// appends the first day of w.
 func (c Counts) changes(days []Day, w Window) []Day {
 	from, to := w.bounds()
 	for _, s := range c.steps[c.after(from):c.after(to-1)] {
@@ -163,7 +163,7 @@ func (c Counts) Max(d Counts) Counts {
 	return c.merge(d, func(m, n int64) int64 { return max(m, n) })
 }
 
-// merge combines two counts day by day.
+// merge combines c and d by applying the function `by` to their counts for each day.
 func (c Counts) merge(d Counts, by func(a, b int64) int64) (both Counts) {
 	var days []Day
 	for _, s := range slices.Concat(c.steps, d.steps) {

@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// To rotate the root key, the old root issues a cross certificate for the new root's key. A
-// critical extension in the cross certificate contains the SHA-256 of the new root's self-signed
-// certificate. These two certificates form a link, and a sequence of links leads from any earlier
-// root to the current root.
+// When the root key is rotated, the old root issues a cross certificate for the new root's key. The
+// cross certificate has a critical extension that contains the SHA-256 of the new root's
+// self-signed certificate. The cross certificate and the self-signed certificate together form a
+// link. A sequence of such links leads from any earlier root to the current root.
 
 // successorExtension is the OID of the X.509 extension that marks a cross certificate. When the
 // root key is rotated, the old root signs such a certificate to identify the new root. The
@@ -106,8 +106,8 @@ func (l Lineage) Roots() []*x509.Certificate { return slices.Clone(l.roots) }
 func (l Lineage) Len() int { return len(l.roots) }
 
 // Succeed returns a copy of the lineage with a new root certificate appended, as after a root key
-// rotation. The cross argument is the certificate in which the current root certifies the new root.
-// It must be valid at the given time.
+// rotation. `cross` is the certificate in which the current root certifies the new root. That
+// certificate must be valid at the time `now`.
 func (l Lineage) Succeed(cross, root []byte, now time.Time) (Lineage, error) {
 	next, err := ParseRoot(root)
 	if err != nil {
@@ -143,8 +143,8 @@ func (l Lineage) succeed(cross, next *x509.Certificate, now time.Time) (Lineage,
 	return Lineage{append(slices.Clone(l.roots), next), append(slices.Clone(l.crosses), cross)}, nil
 }
 
-// verifyCross checks that the first argument is a valid cross certificate, signed by the root in
-// the second argument. A root issues a cross certificate to certify the root that replaces it.
+// verifyCross checks that `cross` is a valid cross certificate that was signed by the root `by`. A
+// root issues a cross certificate to certify the root that replaces it.
 func verifyCross(cross, by *x509.Certificate, now time.Time) error {
 	if err := verifyLink(cross, by, now); err != nil {
 		return fmt.Errorf("cross certificate: %w", err)
@@ -254,8 +254,8 @@ func (l Lineage) Find(fingerprint string) (*x509.Certificate, bool) {
 	return nil, false
 }
 
-// VerifyChain is like the function VerifyChain, but accepts any root of the lineage. Identity.Root
-// identifies the root that certified the chain.
+// VerifyChain is like the package-level function of the same name, but accepts any root certificate
+// in the lineage. The result's Root field identifies the root that certified the chain.
 func (l Lineage) VerifyChain(chain [][]byte, now time.Time) (Identity, error) {
 	certs, err := parseAll(chain)
 	if err != nil {
@@ -271,8 +271,8 @@ func (l Lineage) verify(certs []*x509.Certificate, now time.Time) (id Identity, 
 			return got, nil
 		}
 		if i == len(l.roots)-1 || errors.Is(err, ErrForeign) {
-			// ErrForeign may only mean that the chain belongs to another root in the lineage, so
-			// replace it with the error for this older root.
+			// Keep the first error other than ErrForeign. ErrForeign is less informative, because
+			// the chain may simply belong to another root in the lineage.
 			err = why
 		}
 	}

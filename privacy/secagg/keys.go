@@ -62,8 +62,8 @@ func (m *Member) keys() [3][32]byte { return [3][32]byte{[32]byte(m.Key), m.chan
 // sent to other nodes, and the node still checks its group itself.
 type Announcement struct {
 	Member
-	// Validates is true if the node has evaluations to contribute to a fixed set. The caller of
-	// ReadKeys sets it.
+	// `Validates` is true if the node has validation rows, and so can contribute to the summed
+	// evaluation of a fixed set. ReadKeys does not set this field; its caller does.
 	Validates bool
 
 	demand Terms
@@ -80,9 +80,10 @@ func (m *Member) hint() uint64 { return hint(sha256.Sum256(m.Key)) }
 // hintsOf returns the list of pinned peers that a node reports to the coordinator. Each peer is
 // identified by the first 8 bytes of its key fingerprint.
 //
-// If there are more than maxHints peers, hintsOf keeps those whose prefix shares the most leading
-// bits with the node's own. When many nodes pin the same long list, this rule divides them into
-// subsets. Within each subset, every node still reports all the other nodes as pinned.
+// If there are more than maxHints peers, hintsOf keeps the peers whose fingerprints share the most
+// leading bits with the node's own fingerprint. Many nodes may pin the same long list. Those with
+// similar fingerprints then keep the same part of the list, and so still report each other as
+// pinned.
 func hintsOf(peers [][32]byte, own uint64) []uint64 {
 	hints := make([]uint64, len(peers))
 	for i, p := range peers {

@@ -35,10 +35,12 @@ func (t Terms) Validate() error {
 // Threshold returns the minimum number of nodes, in a group of n, that must participate in every
 // step of the protocol. The result exceeds n if the group is too small to meet the requirements.
 //
-// The threshold is more than half of n + Colluders, so any two subsets of that size have an honest
-// node in common. An honest node confirms only one set of survivors, so a coordinator cannot get
-// two different sets confirmed. A subset of that size also contains at least HideAmong honest
-// nodes, and is large enough to be a group itself.
+// The threshold is more than (n + Colluders)/2, so any two subsets of that size have an honest node
+// in common. An honest node confirms only one set of survivors, so a coordinator cannot get two
+// different sets confirmed.
+//
+// The threshold is also at least the minimum group size, and at least HideAmong + Colluders. Every
+// sum therefore includes at least HideAmong honest nodes.
 func (t Terms) Threshold(n int) int {
 	return max(t.minGroupSize(), (n+t.Colluders)/2+1)
 }
@@ -56,15 +58,15 @@ func (t Terms) join(o Terms) Terms {
 // terms. The zero value requires nothing.
 type Demand struct {
 	Terms
-	// Peers holds the SHA-256 fingerprints of the Ed25519 keys of the nodes that the owner trusts
-	// (the pinned peers). Unless it is nil, each unlisted member of a group counts as one more
-	// colluder.
+	// Peers lists the nodes that the owner trusts (the pinned peers), by the SHA-256 fingerprints
+	// of their Ed25519 keys. If Peers is not nil, each group member that is not in the list counts
+	// as an additional colluder.
 	Peers [][32]byte
 }
 
-// of returns the privacy requirements that the owner of the node members[self] has for this group.
-// If the owner pins trusted peers, each member that is not pinned adds one to the number of
-// colluders.
+// of returns the privacy requirements that a node's owner has for a specific group. `self` is the
+// node's index in `members`. If the owner pins trusted peers, each member that is not pinned counts
+// as an additional colluder.
 func (d Demand) of(members []Member, self int) Terms {
 	t := d.Terms
 	if d.Peers == nil {

@@ -70,10 +70,10 @@ const maxExamples = 5_000_000
 // rowsWithOwners holds the rows of a schema and the owner of each row.
 type rowsWithOwners struct {
 	schema *schemas.Schema
-	// all holds the rows of the main data file, and test holds those of a separate test file. If
-	// test is nil, the test split is taken from the main file's rows.
+	// `all` holds the rows of the main data file, and `test` holds the rows of a separate test
+	// file. If `test` is nil, the test split is taken from the main file's rows.
 	all, test []schemas.Row
-	natural   string // column that identifies the owners; empty if there are none
+	natural   string // name of the owner column; empty if rows have no owners
 	// owners holds an owner number for each row of the main data file. If the owners of the
 	// separate test rows are known, their numbers follow.
 	owners   []int32
@@ -120,8 +120,8 @@ func (r *rowsWithOwners) split(seed uint64) (*Dataset, error) {
 	return d, err
 }
 
-// ownersOf returns the owner of each row in a split (the part argument). It identifies rows by
-// their memory address, so the split must refer to the original rows, not to copies.
+// ownersOf returns the owner of each row in a split (`part`). Rows are identified by their memory
+// address, so the split must refer to the original rows, not to copies.
 func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, error) {
 	of := make(map[*float64]int32, len(all))
 	for i := range all {

@@ -9,10 +9,12 @@ import (
 // maskedSteps lists the steps of a masked round, using the names in node.Observer.
 var maskedSteps = []string{"keys", "shares", "input", "confirm", "unmask"}
 
-// At schedules the kill for the start of a step of a masked round: "keys", "shares", "input",
-// "confirm" or "unmask". The "confirm" step starts after the round stops accepting updates, and
-// "unmask" starts after privacy budgets are charged. No node performs the step until the leader has
-// been killed. Call At before submitting the job. The nodes' observers must call Step.
+// At schedules the leader to be killed when the given step of a masked round starts. The steps are
+// "keys", "shares", "input", "confirm" and "unmask". The "confirm" step starts after the round
+// stops accepting updates, and "unmask" starts after privacy budgets are charged. No node performs
+// the given step until the leader has been killed.
+//
+// Call At before submitting the job. Each node's observer must call k.Step.
 func (k *LeaderKill) At(step string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

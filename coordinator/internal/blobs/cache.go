@@ -7,14 +7,14 @@ const (
 	// cacheBlobs is the maximum number of cached blobs. It is large enough for all variants of one
 	// release.
 	cacheBlobs = 6
-	// A blob is cached only on its second read. cacheSeenIDs is the maximum number of first reads
-	// that the cache keeps track of.
+	// cacheSeenIDs is the maximum number of IDs that the cache remembers for blobs that were read
+	// only once. The cache needs these IDs because it stores a blob only on its second read.
 	cacheSeenIDs = 64
 )
 
-// blobCache is an LRU cache that stores a blob only on its second read. This keeps models, which
-// many nodes download, and skips batches of updates, which are read only once. The zero value is an
-// empty cache. It is not safe for concurrent use.
+// blobCache is an LRU cache that stores a blob only on its second read. Models are therefore
+// cached, because many nodes download them. Batches of updates are not, because they are read only
+// once. The zero value is an empty cache. A blobCache is not safe for concurrent use.
 type blobCache struct {
 	seen [][32]byte   // ids of blobs that were read once, oldest first
 	kept []cachedBlob // kept holds the cached blobs, least recently used first.

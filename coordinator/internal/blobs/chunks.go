@@ -31,9 +31,9 @@ func (s *Store) IsShared(id [32]byte) bool {
 	return file > 0 && file <= cacheBytes
 }
 
-// Serve streams a blob, starting at the given offset. The size argument is the minimum chunk size
-// in bytes. If the blob fits in the cache, all callers share one in-memory copy. A larger blob is
-// read from its file.
+// Serve streams a blob, starting at the given offset. `size` is the minimum chunk size in bytes. If
+// the blob fits in the cache, all callers share one in-memory copy. A larger blob is read from its
+// file.
 func (s *Store) Serve(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -151,8 +151,8 @@ func Receive(recv func() (*choirv1.BlobChunk, error)) (body, id []byte, err erro
 	return body, first.Id, nil
 }
 
-// receiveRest reads a blob stream whose first chunk has already been received. It calls the use
-// function with the data of every chunk, including the first.
+// receiveRest reads a blob stream whose first chunk has already been received. It passes the data
+// of every chunk, including the first, to the callback `use`.
 func receiveRest(
 	first *choirv1.BlobChunk, recv func() (*choirv1.BlobChunk, error), use func([]byte) error,
 ) (err error) {

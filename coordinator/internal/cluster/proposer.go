@@ -50,8 +50,9 @@ func (p *Proposer) Propose(ctx context.Context, cmd *choirv1.Command) error {
 // CommitTimeout expires.
 //
 // A proposal that timed out may still have been committed, and state.Apply then rejects the retry
-// as a duplicate. The done callback lets Commit recognise this case as a success. It must report
-// whether the command has taken effect in the given state. It may be nil for idempotent commands.
+// as a duplicate. Commit calls `done` to recognise this case as a success. The callback must report
+// whether the command has taken effect in the given state. For an idempotent command, `done` may be
+// nil.
 func (p *Proposer) Commit(
 	ctx context.Context, cmd *choirv1.Command, done func(*state.State) bool,
 ) error {

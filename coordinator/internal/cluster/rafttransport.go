@@ -12,8 +12,8 @@ const maxAppendBytes = 512 << 10
 // 64 KiB. The transport drops the entries that do not fit, and Raft sends them in a later message.
 type raftTransport struct {
 	*raft.NetworkTransport
-	// acks records which messages the peers have acknowledged. It does not track pipelined
-	// messages, but that is sufficient because Raft never sends heartbeats through a pipeline.
+	// acks records which messages the peers have acknowledged. Pipelined messages are not tracked.
+	// This does not affect heartbeats, which Raft never sends through a pipeline.
 	acks *acks
 }
 

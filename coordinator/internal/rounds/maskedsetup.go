@@ -153,7 +153,7 @@ func (u *maskedSetup) group(ctx context.Context, r *state.Round, group int) (*se
 // whyLeftOut returns a message suffix that explains why a node was not placed in a group, or "" if
 // the reason is unknown.
 func (u *maskedSetup) whyLeftOut(ctx context.Context, r *state.Round, node string) string {
-	// Ignore the error. If the stored groups cannot be read, the node's message simply lacks the
+	// Ignore the error. If the stored groups cannot be read, the message to the node just omits the
 	// reason.
 	k, _ := u.fixedKeys(ctx, r)
 	for _, l := range k.leftOut {

@@ -49,8 +49,8 @@ func (rs *Rounds) storeResult(
 	return m, err
 }
 
-// storeStatistics computes and stores the federated statistics and the initial model. If the start
-// argument is not zero, the initial model takes its weights from the model with that digest.
+// storeStatistics computes and stores the federated statistics and the initial model. If `start` is
+// not zero, it is the digest of the model that provides the initial weights.
 func (rs *Rounds) storeStatistics(
 	ctx context.Context, p *ParsedJob, start state.Digest, sum *fedavg.Sum,
 ) (m roundResult, err error) {
@@ -90,8 +90,8 @@ func (rs *Rounds) storeNextModel(
 		return m, err
 	}
 	all.underflowPPM = roundUnderflow(p, r, all.sum)
-	// Choose the step sizes of the next round's quantisation grid. A masked round skips this,
-	// because it has already chosen them while unmasking its groups.
+	// Choose the step sizes of the next round's quantisation grid. In a masked round, they were
+	// already chosen when the group sums were unmasked.
 	if r.Masks == nil {
 		all.steps = p.WithSteps(r.Steps).NextSteps(r.Number, all.sum)
 	}
@@ -102,8 +102,8 @@ func (rs *Rounds) storeNextModel(
 	return m, err
 }
 
-// nextModel combines a round's updates into the next global model. The kept argument is the state
-// that the strategy carries from round to round; nextModel modifies it in place.
+// nextModel combines a round's updates into the next global model. `kept` is the state that the
+// strategy carries from round to round. nextModel modifies that state in place.
 func (rs *Rounds) nextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
 	kept [][]float32,

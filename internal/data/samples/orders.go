@@ -112,8 +112,8 @@ func (r returnRule) draw(rng *rand.Rand, n int, base float64) order {
 	return o
 }
 
-// export formats orders in the shop's CSV dialect. It includes the label column only if the
-// outcomes argument is true.
+// export formats orders in the shop's CSV dialect. It includes the label column only if `outcomes`
+// is true.
 func (s till) export(orders []order, outcomes bool) []byte {
 	rows := [][]string{{"order_id", "ordered_at", "category", "brand", "price", "items", "discount",
 		"payment", "returned"}}

@@ -36,8 +36,9 @@ const (
 const (
 	maxBins  = 255
 	maxRamps = 16
-	// rampsInAll is the total number of ramps (segments of the piecewise encoding) that all numeric
-	// columns share. It keeps the model and updates of a wide table small.
+	// rampsInAll limits the size of the piecewise encoding, which keeps the model and updates of a
+	// wide table small. This number of linear segments (ramps) is divided among the numeric
+	// columns.
 	rampsInAll = 2048
 )
 
@@ -46,8 +47,8 @@ const (
 type view struct {
 	ramps, bins int    // maximum number of linear segments, or of bins, per numeric column
 	raw         string // InputsRaw or InputsRawNaN
-	// texts is true if stored texts are passed to the model as text (textvalue.Inputs). All other
-	// columns use the standard encoding.
+	// `texts` is true if the model receives the stored text of text columns (the encoding
+	// textvalue.Inputs). All other columns then use the standard encoding.
 	texts bool
 }
 
@@ -91,7 +92,8 @@ func (s *Schema) WithInputs(name string) (*Schema, error) {
 	return &v, nil
 }
 
-// Inputs returns the name of the schema's kind of inputs, as accepted by WithInputs.
+// Inputs returns the name of the encoding that converts the schema's columns to model inputs.
+// WithInputs accepts the same names.
 func (s *Schema) Inputs() string {
 	switch {
 	case s.view.ramps > 0:
@@ -165,7 +167,7 @@ func (c *Column) choices() int {
 	return 0
 }
 
-// width returns the number of features that a column has with the schema's kind of inputs.
+// width returns the number of model inputs that the schema's encoding produces for a column.
 func (s *Schema) width(c *Column) int {
 	switch {
 	case s.view.ramps > 0 && s.hasQuantiles(c):

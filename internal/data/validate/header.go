@@ -55,8 +55,8 @@ func endsInRow(lines [][]string, scores []int, at int) bool {
 }
 
 // CheckHeader returns a warning if a header looks wrong, and otherwise nil. It is for files that
-// have no schema to check the header against. The rows are the first rows below the header. The
-// last argument is true if the file has other lines before the header.
+// have no schema to check the header against. `rows` holds the first rows below the header. `above`
+// is true if the file has other lines before the header.
 func CheckHeader(line int, header []string, rows [][]string, above bool) *Warning {
 	l := compareLine(header, rows)
 	w := &Warning{Kind: BadHeader, Level: Certain, Line: line}
@@ -92,15 +92,17 @@ func HasSecondHeaderRow(header []string, rows [][]string) bool {
 
 // lineStats describes how the cells of a line compare with the rows below it.
 type lineStats struct {
-	// words counts the line's cells that hold a word although the column below holds numbers or
-	// dates.
+	// `words` is the number of columns in which this line has a word, but the rows below have
+	// numbers or dates.
 	words int
-	// numbers lists the line's cells that hold a number or date, as the column below them does.
+	// `numbers` lists this line's numbers and dates, in those columns where the rows below also
+	// have numbers or dates.
 	numbers []string
-	// repeated counts the line's words that occur again further down in the same column.
+	// `repeated` is the number of words in this line that occur again further down in the same
+	// column.
 	repeated int
-	// The field others counts the line's words that do not occur again in their column, although
-	// that column's values usually repeat.
+	// `others` counts the line's words that look out of place: the word never occurs again in its
+	// column, although values in that column usually repeat.
 	others int
 }
 

@@ -14,11 +14,12 @@ import (
 // are measured in steps of the logarithmic histogram, where two steps are a factor of 2.
 const (
 	jumpSteps  = 10 // a factor of 32: the smallest change that counts as a jump
-	driftSteps = 3  // a factor of 3: normal variation, which every comparison tolerates
+	driftSteps = 3  // a factor of 3: changes of scale up to this size count as normal variation
 )
 
-// minSurprise is the significance threshold: -ln(p) for a probability of one in a million. It is
-// strict because a table of thirty columns is checked ten thousand times a year.
+// minSurprise is the threshold at which a change of scale is statistically significant. It is
+// -ln(p), where p is one in a million. The threshold is strict to avoid false alarms: daily imports
+// of a table with thirty columns cause ten thousand checks a year.
 const minSurprise = 13.8
 
 const (
@@ -31,12 +32,12 @@ const (
 // compare returns a warning if the scale of a file's numbers (s) differs from the scale of the
 // column's earlier numbers (past). Otherwise it returns nil.
 //
-// It tries each histogram bin as the threshold for outliers. It picks the threshold at which the
-// file's excess of outliers is most significant. This detects a jump whether it affects all rows or
-// only some.
+// It tries each histogram bin as the boundary between normal numbers and outliers. It picks the
+// boundary at which the file's rate of outliers exceeds the earlier rate most significantly. This
+// detects a change of scale even if only some rows are affected.
 //
-// A column can have a second valid scale, whose histogram is the last argument. Numbers that are
-// common in that histogram do not count as outliers.
+// A column can have a second valid scale, whose histogram is `other`. Numbers that are common in
+// that histogram do not count as outliers.
 func (s *histogram) compare(past, other *histogram) *Warning {
 	if s.n == 0 || past.n == 0 {
 		return nil
@@ -72,28 +73,28 @@ func (s *histogram) compare(past, other *histogram) *Warning {
 		return jumpWarning(Likely, file.line, allNumbers, steps,
 			earlierRows).withRows(cmp.Or(outliers.n, s.n))
 	case file.n >= minDistinct && len(file.values) == 1 && len(typical.values) > 1:
-		// Do not warn if the whole file has one value, such as the day's rainfall. The history of
-		// such a column has many rows but few independent values.
+		// Do not warn if all rows in the file have the same value, such as the day's rainfall. Such
+		// a column has few independent earlier values to compare with, even if it has many rows.
 	case past.n >= minHistory && math.Abs(steps) >= jumpSteps &&
 		(s.first > past.top()+driftSteps || s.top() < past.first-driftSteps):
-		// The numbers are far outside the earlier range, but there are so few that they could be
-		// one large sales order. So the warning is only Possible.
+		// The numbers are far outside the earlier range. However, there are so few that they could
+		// all come from one large sales order, so use the warning level `Possible`.
 		return jumpWarning(Possible, file.line, allNumbers, steps, earlierRows).withRows(s.n)
 	}
 	return nil
 }
 
-// compareRecent looks for a jump in scale in a small batch of numbers (s). To get a larger sample,
-// it adds the numbers that arrived just before the batch, and then compares them all with the
-// column's history.
+// compareRecent looks for a change of scale in a few new numbers (s). To get a larger sample, it
+// combines them with the numbers that arrived just before (recent). It compares this sample with
+// the column's history (past).
 func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 	var both histogram
 	file := s.all()
 	for _, x := range slices.Concat(recent, file.values) {
 		both.observe(file.line, x)
 	}
-	// The batch is close to the column's usual scale. Do not warn about it, even if the numbers
-	// just before it were unusual.
+	// Do not warn if the new numbers are close to the column's usual scale, even if the numbers
+	// that arrived just before them were unusual.
 	if math.Abs(file.mean-past.all().mean) < halfJumpSteps {
 		return nil
 	}
@@ -105,9 +106,9 @@ func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 		earlierRows).withRows(s.n)
 }
 
-// tailDistance returns the mean distance, in histogram steps, between the outliers in s and the
-// column's earlier numbers (past). If the last number in s is below the earlier median, it
-// considers only small outliers. Otherwise it considers only large outliers.
+// tailDistance returns the mean distance between the outliers in s and the column's earlier numbers
+// (past), in histogram bins. It considers outliers on one side only. That is the low side if the
+// last number in s is below the earlier median, and otherwise the high side.
 func (s *histogram) tailDistance(past *histogram) float64 {
 	typical := past.all()
 	sign := signOf(stepOf(s.last) - typical.median)
@@ -118,8 +119,9 @@ func (s *histogram) tailDistance(past *histogram) float64 {
 	return g.mean - typical.mean
 }
 
-// isCounter reports whether a column is a counter, whose scale reflects only how long it has been
-// running. A counter is monotonic, and either restarts or continues from its previous value.
+// isCounter reports whether a column is a counter, such as a serial number. A counter grows over
+// time, so a change in its scale is normal. The new numbers (s) must be monotonic, and must either
+// start again from the beginning or continue from the earlier numbers (past).
 func (s *histogram) isCounter(past *histogram, file, typical summary) bool {
 	if !s.isMonotonic() || 5*min(past.rises, past.falls) > past.rises+past.falls {
 		return false
@@ -129,8 +131,8 @@ func (s *histogram) isCounter(past *histogram, file, typical summary) bool {
 }
 
 // matchingShift checks whether the outliers are concentrated at the end of the file, which means
-// that the scale changed from some line on. If so, it returns the state of the change-point test
-// (cusum) that found that line. Otherwise it returns nil.
+// that the scale changed partway through the file. If so, it returns the state of the CUSUM
+// change-point test, which identifies the line where the scale changed. Otherwise it returns nil.
 func (s *histogram) matchingShift(outliers, typical summary) *cusum {
 	h := &s.up
 	if outliers.mean < typical.mean {
@@ -160,8 +162,9 @@ func (s *histogram) partialJump(outliers, typical summary) *Warning {
 		outliers.mean-typical.mean, earlierRows).withRows(outliers.n)
 }
 
-// sameDigits reports whether all of a file's values are earlier values with the decimal point moved
-// by two or three places. It applies only to columns with few distinct values, such as tax rates.
+// sameDigits reports whether each value in a file equals one of the column's earlier values with
+// the decimal point moved by two or three places. The check applies only to columns with few
+// distinct values, such as tax rates.
 func sameDigits(file, typical summary) bool {
 	if file.n < minDistinct || typical.n < 10 || len(typical.values) > 4*minDistinct ||
 		math.Abs(file.mean-typical.mean) < jumpSteps {
@@ -205,10 +208,10 @@ func (s *histogram) findTwoScales() *Warning {
 	return s.findBimodal(minNumbers)
 }
 
-// findBimodal splits the numbers into two groups, and warns if the groups are far apart. It splits
-// at the threshold that minimises the variance within the groups (Otsu, 1979). Splitting a
-// distribution with a single peak gives groups that are at most 3.5 standard deviations apart, or
-// somewhat more in a small sample, so a warning requires more than that.
+// findBimodal splits the numbers into a low and a high group, and warns if the groups are far
+// apart. It chooses the split that minimises the variance within the groups (Otsu, 1979). Even a
+// distribution with a single peak can give groups that are 3.5 standard deviations apart, or
+// somewhat more in a small sample. A warning therefore requires a larger distance.
 func (s *histogram) findBimodal(minNumbers int) *Warning {
 	var low, high summary
 	narrowest := math.Inf(1)
@@ -223,9 +226,9 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 		steps < (3.5+10/math.Sqrt(n))*math.Sqrt(narrowest/n) {
 		return nil
 	}
-	// A shop can have two genuine price levels, so the warning is normally only Possible. It
-	// becomes Likely if the large numbers are all integers and most small ones have decimals, as
-	// with cents among euros.
+	// A shop can have two genuine price levels, so the warning level is normally `Possible`. Raise
+	// it to `Likely` if the large numbers are all integers and most small ones have decimals. That
+	// pattern suggests a mix of prices in cents and in euros.
 	level := Possible
 	if high.whole == high.n && 2*low.whole < low.n {
 		level = Likely
@@ -256,11 +259,11 @@ func jumpWarning(level Level, line int, subject string, steps float64, others st
 }
 
 // surprise measures how significantly the rate of outliers differs between two samples. The new
-// sample has k outliers among n numbers. The earlier sample is described by the last two arguments:
-// its number of outliers and its size.
+// sample has k outliers among n numbers. The earlier sample has `known` outliers among `past`
+// numbers.
 //
-// The result is -ln of the probability of these counts if both samples come from the same
-// distribution. This is the leading term of Fisher's exact test.
+// The result is -ln(p), where p is the probability of these counts if both samples come from the
+// same distribution. p is the leading term of Fisher's exact test.
 func surprise(k, n, known, past int) float64 {
 	return logChoose(n+past, k+known) - logChoose(n, k) - logChoose(past, known)
 }

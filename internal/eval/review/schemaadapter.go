@@ -24,9 +24,9 @@ func Comparable(job, older *schemas.Schema) bool {
 }
 
 // NewLossAs is like NewLoss, but for rows whose schema may have been extended since the model was
-// trained. The rows must have the schema of the unit argument. Each row is converted to the model's
-// schema in the same way as a prediction request. A label that the model cannot predict, such as a
-// new class, is treated as a wrong prediction.
+// trained. The rows must have the schema unit.Schema(). Each row is converted to the model's schema
+// in the same way as a prediction request. If the model cannot predict a row's label, such as a new
+// class, the row counts as a wrong prediction.
 func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	job := unit.Schema()
 	if m.Schema.Digest() == job.Digest() {
@@ -38,7 +38,8 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 			m.Schema.Name)
 	}
 	growing := *job
-	// With Grow set, the conversion clips a number that is outside the range of the model's schema.
+	// Setting `Grow` makes the row conversion clip numbers that are outside the ranges in the
+	// model's schema.
 	growing.Grow = true
 	o := &schemaAdapter{model: m, predictor: p, job: unit,
 		terms:       schemas.NewTerms(&growing, m.Schema),
@@ -85,8 +86,7 @@ func outputIndexes(older, job *schemas.Column) (places []int) {
 		places = slices.Repeat([]int{-1}, int(job.Max)+1)
 		for id := int(job.Min); id < len(places); id++ {
 			own := id
-			// The column lists its ids by name. Such ids are numbered from 1 and are matched by
-			// name.
+			// If the column has a name for each id, match the ids by name. Named ids start at 1.
 			if len(job.Categories) > 0 {
 				own = byName[job.Categories[id-1]]
 			}
@@ -111,8 +111,8 @@ func (o *schemaAdapter) read(rows []schemas.Row) {
 // unknownLogit is the logit for a class or item that is not in the model's vocabulary.
 const unknownLogit = -1e30
 
-// Predict computes the outputs for the rows that were last passed to the read method. It ignores
-// its first argument, which holds the features in the job's schema.
+// Predict computes the outputs for the rows that were last passed to o.read. It ignores its first
+// argument, because those features are encoded with the job's schema rather than the model's.
 func (o *schemaAdapter) Predict(_, outputs []float32) {
 	o.predictor.Predict(o.x, o.out)
 	if o.outputIndex != nil {

@@ -19,8 +19,8 @@ func IsEnglish(name string) bool {
 	return full != "" && full != Multilingual
 }
 
-// FullName returns the OWNER/MODEL name of the supported model whose MODEL part matches that of the
-// given name, ignoring case. It returns "" if there is none.
+// FullName returns the full name (OWNER/MODEL) of a supported model, or "" if no model matches the
+// given name. Only the MODEL part is compared, ignoring case.
 func FullName(name string) string {
 	for _, full := range Supported {
 		if strings.EqualFold(path.Base(full), path.Base(name)) {

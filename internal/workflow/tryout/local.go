@@ -13,19 +13,22 @@ type localModels struct {
 	perNode []scores // scores on each node's test rows
 }
 
-// By default, each node uses the kind of local model that is best across all nodes. A node switches
-// to another kind only if that is better on its validation rows by minSwitchZScore standard errors.
-// Without this margin, small nodes would often choose badly, and local training would look weaker
-// than it is.
+// minSwitchZScore is the margin, in standard errors, that a node needs in order to choose its own
+// kind of local model. By default, each node uses the kind that is best across all nodes. It
+// switches only if another kind is better by this margin on its own validation rows. Without the
+// margin, small nodes would often choose badly, and local training would look weaker than it is.
 const minSwitchZScore = 1
 
 // bestLocal returns the best models that the nodes could use without a federation. The federated
 // model must beat these models.
 //
-// It compares several options on the test rows. In the first option, each node chooses its own kind
-// of model on its validation rows. In the other options, all nodes use the same kind of model, or
-// all use the baseline. The test rows thus decide only between whole options, and never select a
-// model for an individual node.
+// It returns whichever of these options performs best on the test rows:
+//
+//   - Each node uses the kind of model that it chose on its own validation rows.
+//   - All nodes use the same kind of model. Each kind is a separate option.
+//   - All nodes use the baseline.
+//
+// The test rows are thus never used to select a model for an individual node.
 func (r *Result) bestLocal(trivial []scores) localModels {
 	best := r.selectLocal()
 	consider := func(name string, perNode []scores) {

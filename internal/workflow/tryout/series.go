@@ -12,7 +12,8 @@ import (
 
 // Series describes rows that form numeric time series, such as the daily sales of each item.
 type Series struct {
-	// Columns identifies a series within a node. It is empty if each node has a single series.
+	// Columns lists the columns whose values distinguish the series on a node. It is empty if each
+	// node has a single series.
 	Columns []string `json:"columns"`
 	// number of most recent rows of a series that the baseline averages
 	Window int `json:"window"`
@@ -22,10 +23,10 @@ const (
 	// A time series should have only one row per time step. maxRepeatShare is the maximum fraction
 	// of rows that may duplicate a time step of their series.
 	maxRepeatShare = .02
-	// For rows to count as time series, at least the fraction minRegularShare of them must follow a
-	// row of the same series at the previous time step. The limit is low because shops omit days
-	// without sales. Randomly timed events that are dense enough to reach this limit are still
-	// rejected, because they put too many rows on the same time step (see maxRepeatShare).
+	// Rows count as time series only if enough of them have a row of the same series at the
+	// previous time step. minRegularShare is the required fraction. It is low because shops omit
+	// days without sales. Frequent events at random times can also reach this fraction, but they
+	// are rejected because too many share a time step (see maxRepeatShare).
 	minRegularShare = .3
 	minSteps        = 8 // minimum number of time steps in a series
 
@@ -122,8 +123,9 @@ func newestRows(records []*record, steps []int32) (rows []int) {
 	return slices.DeleteFunc(rows, func(i int) bool { return age(i) > oldest })
 }
 
-// keyColumns returns the columns whose values repeat often enough to identify series. Ids, keys,
-// categories and texts come first, then columns that the schema ignores, then booleans and numbers.
+// keyColumns returns the columns whose values repeat often enough to identify time series. The
+// result starts with the columns of kind id, key, category or text. Columns that the schema ignores
+// come next, and boolean and numeric columns come last.
 func (c Config) keyColumns(records []*record) (all []keyColumn) {
 	consider := func(name string, values []int32) {
 		if distinct := int(slices.Max(values)) + 1; distinct > 1 && 3*distinct <= len(records) {
@@ -179,15 +181,16 @@ func keyOf(columns []keyColumn, record int) (k seriesKey) {
 	return k
 }
 
-// seriesSearch evaluates candidate keys on a subset of the records.
+// seriesSearch searches for the columns that identify time series, using a subset of the records.
 type seriesSearch struct {
 	steps []int32 // time step of each record
 	rows  []int   // indices of the records to use, newest first within each node
 }
 
-// best searches for the columns that identify time series. It tries every way of adding the given
-// number of candidate columns to key. It returns the combination whose series most often have rows
-// at consecutive time steps, and reports whether that fraction reaches minRegularShare.
+// best searches for the columns that identify time series. It extends the columns in `key` with
+// every combination of additional candidates; `more` is the number to add. It returns the
+// combination with the highest score from s.regularity, and reports whether that score reaches
+// minRegularShare.
 func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyColumn, found bool) {
 	highest := 0.0
 	var extend func(key, candidates []keyColumn, more int)
@@ -206,8 +209,9 @@ func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyCol
 	return best, highest >= minRegularShare
 }
 
-// regularity returns the fraction of rows whose series also has a row at the next step. It returns
-// 0 if too many rows repeat a step.
+// regularity measures how well the columns in `key` divide the rows into time series. It returns
+// the fraction of rows whose series also has a row at the next time step. It returns 0 if too many
+// rows share both their series and their time step with another row.
 func (s seriesSearch) regularity(key []keyColumn) float64 {
 	reached := map[seriesKey]int32{}
 	repeats, regular, rows := 0.0, 0.0, float64(len(s.rows))
@@ -228,8 +232,8 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 }
 
 // chooseWindow sets s.Window, the number of recent rows of a series that the baseline averages. It
-// does not use the test rows. Instead, it holds out the newest of the earlier rows, and picks the
-// window size that predicts them best.
+// uses only the rows that precede the test rows (`older`). It holds out the newest of these, and
+// picks the window size that predicts the held-out rows best.
 func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	histories, lowest := historiesOf(schema, older), math.Inf(1)
 	for _, window := range []int{7, 14, 28, 56} {
@@ -261,7 +265,8 @@ func historiesOf(s *schemas.Schema, records []*record) [][]float64 {
 	return all
 }
 
-// recentMean returns the mean of the last window values, or NaN if there are none.
+// recentMean returns the mean of the most recent values, or NaN if there are none. `window` is the
+// number of values to average.
 func recentMean(values []float64, window int) float64 {
 	return eval.Mean(values[max(len(values)-window, 0):])
 }

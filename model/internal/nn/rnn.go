@@ -2,7 +2,8 @@ package nn
 
 import "choir.example/model/kernel"
 
-// rnnCell is the simple recurrent network (Elman 1990): h = tanh(sum).
+// rnnCell is the cell of a simple recurrent network (Elman 1990). Its new state is the tanh of a
+// weighted sum of the input and the previous state.
 var rnnCell = cell{sums: 1, inputGates: 1, forgetGate: -1, forward: rnnForward,
 	backward: rnnBackward}
 

@@ -19,9 +19,8 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	if s.Inputs() != schemas.InputsPiecewise {
 		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, p)})
 	}
-	// The column is encoded as one feature per piecewise-linear segment, but it may have more
-	// features than segments. The extra features, including the missing-value indicator, get a
-	// slope of 0.
+	// Each segment of the piecewise-linear encoding gives one feature. The column can have
+	// additional features, such as the missing-value indicator. Give those a slope of 0.
 	width, ramps := schemas.WidthOf(s, c), len(p.Slopes)
 	padded := func(what string, v []float32) string {
 		return g.Floats(what, []int{width}, append(v[:len(v):len(v)], make([]float32, width-len(v))...))
@@ -32,8 +31,8 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	return g.Op("Where", []string{missing, instead, x})
 }
 
-// bin computes the 1-based bin number of x, which is the number of edges minus the number of edges
-// above x. Values below the first edge fall into the first bin.
+// bin adds the operators that compute the 1-based bin number of x. This is the number of bin edges
+// that are not above x. Values below the first edge also fall into bin 1.
 func (g *Graph) bin(x string, p *schemas.Pieces) string {
 	n := len(p.Edges)
 	above := g.CastFloat(g.Binary("Less", x, g.Floats("edges", []int{n}, p.Edges)))
@@ -71,8 +70,8 @@ func (g *Graph) optionalBoolean(s *schemas.Schema, t *schemas.Statistics, i int)
 }
 
 // boolean adds the operators that encode x, which is 0 or 1. If `binned` is true, the result is the
-// bin number x+1. If not, and the width is 2, the result is a one-hot vector. In all other cases it
-// is x itself.
+// bin number x+1. Otherwise the result is a one-hot vector if `width` is 2, and x itself for any
+// other width.
 func (g *Graph) boolean(x string, width int, binned bool) string {
 	switch {
 	case binned:

@@ -149,8 +149,8 @@ func (g *Graph) Activate(x string, act kernel.Activation) string {
 	return g.Unary(onnxActivations[act], x)
 }
 
-// QuantisedRows reshapes x to rows of width values, then quantises and dequantises each row with
-// its own scale. This reproduces the rounding that int8 layers apply to their inputs.
+// QuantisedRows reshapes x into rows of length `width`. It then quantises and dequantises each row
+// with the row's own scale. This reproduces the rounding that int8 layers apply to their inputs.
 func (g *Graph) QuantisedRows(x string, width int) string {
 	rows := g.Reshape(x, width)
 	top := g.Op("ReduceMax", []string{g.Unary("Abs", rows)}, IntsAttribute("axes", 1),

@@ -97,7 +97,8 @@ func textsAttribute(name string, v []string) Attribute {
 	return Attribute(m)
 }
 
-// Operator encodes a NodeProto that applies the operator kind to the named inputs and outputs.
+// Operator encodes a NodeProto for an operator with the given input and output names. `kind` is the
+// operator's type, such as "Add".
 func Operator(kind, domain string, in, out []string, attributes []Attribute) message {
 	var m message
 	for _, name := range in {

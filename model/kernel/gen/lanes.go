@@ -11,22 +11,29 @@ import (
 
 // laneLoop describes a NEON kernel that iterates over slices of equal length.
 //
-// The body lists the steps for one vector, separated by semicolons or newlines. A step is a key of
-// laneOpcodes followed by its operands, with the destination first. An operand is a scalar
-// parameter, a float32 constant such as #1.5, or any other name, which is assigned a register.
+// The `body` field lists the steps that process one vector, separated by semicolons or newlines. A
+// step is an operation from laneOpcodes followed by its operands, with the destination first. An
+// operand is a scalar parameter, a float32 constant such as #1.5, or a variable. Each variable is
+// assigned a register.
 //
-// There are three special steps. "load x" and "store x" move data between the slice x and the
-// register x. "once x" must precede any step that adds x to a sum. The trailing elements of a slice
-// are loaded one at a time and broadcast to all lanes, and "once" then clears all lanes except the
-// first. This makes an element's result independent of its position in the slice.
+// There are three special steps:
+//
+//   - "load x" copies data from the slice x to the register x.
+//   - "store x" copies data from the register x to the slice x.
+//   - "once x" must precede any step that adds x to a sum.
+//
+// The last few elements of a slice are loaded one at a time and broadcast to all lanes, so that
+// they give the same results as at any other position. For these elements, "once x" clears all
+// lanes except the first, so that the sum includes each element only once.
 type laneLoop struct {
 	name, body string
 	params     string // parameter list; each parameter has an explicit type
 
 	double bool // whether a vector holds two 64-bit elements instead of four 32-bit ones
 	copies int  // unroll factor of the main loop; 0 means 4
-	// total describes how the partial results in the operand named "total" are combined into the
-	// kernel's return value. It is nil if the kernel returns nothing.
+	// If the kernel returns a value, it accumulates partial results in an operand named "total".
+	// This field describes how they are combined into the return value. It is nil if the kernel
+	// returns nothing.
 	total *reduction
 }
 
@@ -57,8 +64,9 @@ type laneWalk struct {
 	steps  [][]string
 	slices map[string]laneSlice
 	shared map[string]int // register number of each scalar parameter and constant, by name
-	// own maps the name of each operand that is not a scalar or a constant to its first register.
-	// Such an operand has one register for each unrolled copy of the loop body.
+	// `own` maps the name of each variable in the loop body to its first register. A variable is
+	// any operand other than a scalar parameter or a constant. It has one register for each
+	// unrolled copy of the loop body.
 	own  map[string]int
 	used int // number of vector registers in use
 }
@@ -198,8 +206,8 @@ func (w *laneWalk) pass(copies, lanes int) {
 		case "store":
 			w.storeLanes(s.to, first, copies, lanes*s.size)
 		case "once":
-			// A single element was broadcast to all lanes, but must be summed only once. Moving the
-			// first lane onto itself as a scalar clears the other lanes.
+			// A single element has been broadcast to all lanes, but must be added to the sum only
+			// once. Clear the other lanes with a scalar move of the register to itself.
 			if lanes == 1 {
 				w.op("%s F%d, F%[2]d", map[bool]string{false: "FMOVS", true: "FMOVD"}[w.double], first)
 			}

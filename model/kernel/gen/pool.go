@@ -51,9 +51,9 @@ func (g *generator) pools() {
 		func() {})
 }
 
-// windows emits three nested loops: over the channels (one vector at a time), over the windows of a
-// row, and over the pixels of a window in src. Each pointer in outs advances by one pixel per
-// window.
+// windows emits the three nested loops of a pooling kernel. The outer loop runs over the channels,
+// one vector at a time. The middle loop runs over a row of pooling windows, and the inner loop over
+// the pixels of one window. Each output pointer (outs) advances by one pixel per window.
 func (g *generator) windows(
 	src reg.GPVirtual, outs []reg.GPVirtual, before, tap func(src operand.Mem), after func(),
 ) {

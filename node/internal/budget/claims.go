@@ -26,9 +26,9 @@ type ClaimFunc func(context.Context, *choirv1.SucceedRequest) (*choirv1.SucceedR
 
 const (
 	retryInterval = time.Minute
-	// resendInterval is how often the node repeats the budget transfers that the coordinators have
-	// already accepted. Coordinators that were restored from a backup may have lost the record of a
-	// transfer.
+	// resendInterval is how often the node resends its accepted requests for a privacy budget
+	// transfer. Resending is necessary because the coordinators can lose the record of a transfer
+	// when they are restored from a backup.
 	resendInterval = time.Hour
 )
 
@@ -62,8 +62,8 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 	}
 }
 
-// claimOf returns the request that asks the coordinators to transfer the privacy budget of the rows
-// that h blocks. It returns nil if no request can be sent until the node owner acts.
+// claimOf returns the request for a privacy budget transfer that would unblock the rows covered by
+// h. It returns nil if the node's owner must act before a request can be sent.
 func (k *Succession) claimOf(h Hold) *audit.Succeeded {
 	by := func(basis string) *audit.Succeeded {
 		return &audit.Succeeded{Succession: audit.Succession{Node: k.Node, From: h.Node, Basis: basis}}
@@ -93,9 +93,9 @@ func (k *Succession) Settle(ctx context.Context, ask ClaimFunc) (err error) {
 	return err
 }
 
-// handleReply updates the ledger with the coordinators' response to a request for a privacy budget
-// transfer. If they accepted the request, it removes the Hold h, which blocked the restored rows.
-// It does nothing if h has changed in the ledger since the request was sent.
+// handleReply updates the ledger after the coordinators respond to a request for a privacy budget
+// transfer. h is the ledger entry that blocks the restored rows. If the request was accepted,
+// handleReply removes h. It does nothing if that entry has changed since the request was sent.
 func (k *Succession) handleReply(
 	h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, callErr error,
 ) error {
@@ -111,14 +111,14 @@ func (k *Succession) handleReply(
 			return fmt.Errorf("decode the coordinators' per-job privacy account of node %s: %w", r.From, err)
 		}
 	}
-	// A budget limit is valid only if the Rényi DP order is fixed in advance. Normally an account's
-	// first job determines the order. Fix it here from the spending in the audit log, so that a
-	// later job cannot influence it.
+	// A budget limit is valid only if the order of Rényi DP is chosen in advance. Normally an
+	// account's first job determines this order. Here, choose it from the spending recorded in the
+	// audit log, so that a later job cannot influence it.
 	logged = logged.Begin(logged.Most())
 	refused, err := refusalReason(r, callErr)
-	// The rows may have been kept in this directory by a node that left its federation. If the
-	// coordinators have no record of that node, it belonged to another federation, so their
-	// response does not count as a rejection.
+	// The rows may come from a previous node in this directory, which left its federation. If the
+	// coordinators do not know that node, it belonged to a different federation. Their NotFound
+	// error is then not a rejection of the request.
 	otherFederation := h.Kept && status.Code(callErr) == codes.NotFound
 	if otherFederation {
 		refused = ""

@@ -13,7 +13,7 @@ import (
 // ones succeed, but the node receives no data.
 type Halt struct{ Stopped atomic.Bool }
 
-// haltedConn is a connection whose reads block while its Halt is stopped.
+// haltedConn is a connection whose reads block while Halt.Stopped is true.
 type haltedConn struct {
 	net.Conn
 	of     *Halt

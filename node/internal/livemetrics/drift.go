@@ -18,8 +18,8 @@ const (
 	// maxSampleRows limits the number of rows or prediction requests that one drift check samples.
 	maxSampleRows      = 1024
 	driftRetentionDays = 30 // how long a day's drift results are kept
-	// If too few rows arrived on a day to check for drift, the check also uses rows from up to
-	// borrowedDays earlier days.
+	// If too few rows arrived on a day to check for drift, the check also uses rows from earlier
+	// days. borrowedDays is the maximum number of such days.
 	borrowedDays = 14
 )
 
@@ -65,8 +65,9 @@ func (h history) newestColumns(now time.Time) (all []Columns) {
 type reference struct {
 	*drift.Reference
 	release *model.Model
-	// from is the table snapshot from which the distributions were computed, or nil if the node has
-	// no table. It is already closed, and is kept only to detect that rows were removed.
+	// `from` is the table snapshot that was used to compute the distributions, or nil if the node
+	// has no table. The snapshot is already closed. It is kept only to detect whether rows have
+	// been removed since then.
 	from *store.Snapshot
 }
 
@@ -80,8 +81,9 @@ type projection struct {
 	schema  *schemas.Schema
 	terms   *schemas.Terms
 	watched []int
-	// For each checked column, from holds its offset in a row of the table, or -1 if the table
-	// lacks the column. to holds its offset in a row that was converted to the release's schema.
+	// These slices hold the offsets of the columns that are checked for drift. `from` holds the
+	// offsets in a row of the table, with -1 for a column that the table lacks. `to` holds the
+	// offsets in a row that was converted to the release's schema.
 	from, to  []int
 	converted schemas.Row
 	values    []float64
@@ -111,8 +113,8 @@ func watchedOffsets(s *schemas.Schema) (places []int) {
 }
 
 // project returns a row's values for the columns that are checked for drift. The result is valid
-// until the next call. The invalid argument, which may be nil, has one counter per column. project
-// increments a column's counter if the value is unknown to the release or out of its range.
+// until the next call. If the slice `invalid` is not nil, project counts invalid values in it, per
+// column. A value is invalid if the release's schema does not know it, or if it is out of range.
 func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	// Convert the row to the release's schema. The row is checked for drift even if that schema
 	// would exclude it.
@@ -134,8 +136,8 @@ func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	return p.values
 }
 
-// referenceOf returns the distributions against which a release's drift is measured. The rows
-// argument is nil if the node has no table for the release.
+// referenceOf returns the distributions against which a release's drift is measured. `rows` is nil
+// if the node has no table for the release.
 func (w *Monitor) referenceOf(
 	ctx context.Context, m *model.Model, rows *examples.Reader, releaseMark examples.Mark,
 ) (*drift.Reference, error) {

@@ -1,7 +1,7 @@
 // Package livemetrics computes daily metrics for the models that a node serves. It evaluates each
-// model on the feedback and imported rows that arrived after the model did, so the model was not
-// trained or selected on those rows. It also checks new rows and prediction requests for drift from
-// the release's training data.
+// model only on rows that arrived after the model did, through feedback or imports. Those rows
+// cannot have been used to train or select the model. The package also checks new rows and
+// prediction requests for drift from the release's training data.
 //
 //	w := livemetrics.Open(dir, box, deps)
 //	go w.Run(ctx)
@@ -59,8 +59,8 @@ type Monitor struct {
 	file      sealedfile.File
 	interrupt atomic.Pointer[context.CancelFunc] // cancels the most recent Refresh
 
-	// measuring is held while rows are read and evaluated. It also guards the states map. Code that
-	// needs both locks must lock measuring before mu.
+	// The `measuring` lock is held while rows are read and evaluated. It also guards `states`. Code
+	// that needs both of the Monitor's locks must acquire `measuring` before `mu`.
 	measuring sync.Mutex
 	states    map[string]*modelState
 
@@ -69,7 +69,8 @@ type Monitor struct {
 	unsaved bool
 }
 
-// modelState holds the state of a model's table at the last evaluation, and related caches.
+// modelState records the version of a model's table that was last evaluated. It also holds the
+// caches used to evaluate that model.
 type modelState struct {
 	layout    examples.OrderCache
 	rows      acceptance.TableVersion
@@ -167,8 +168,8 @@ func (w *Monitor) logFailure(ctx context.Context, name string, err error) {
 	}
 }
 
-// freeDuration is how long an evaluation may take without delaying the next one. Any time beyond
-// that is multiplied by acceptance.RestFactor to give the delay.
+// freeDuration is how long an evaluation may take without delaying the next one. If an evaluation
+// takes longer, the next one is delayed by the excess time multiplied by acceptance.RestFactor.
 const freeDuration = 50 * time.Millisecond
 
 func dayOf(t time.Time) time.Time { return t.UTC().Truncate(day) }
@@ -180,9 +181,9 @@ func (w *Monitor) stateOf(name string) *modelState {
 	return w.states[name]
 }
 
-// Flush evaluates the models in use on the rows that have arrived so far. Those rows are then never
-// used to evaluate a later model, which may have been trained on them. Call Flush before a new
-// release is served, and before a release's personal or local model is replaced.
+// Flush evaluates the current models on the rows that have arrived so far. These rows will not be
+// used to evaluate later models, which may have been trained on them. Call Flush before serving a
+// new release, and before replacing a release's personal or local model.
 func (w *Monitor) Flush(release *model.Model) {
 	if interrupt := w.interrupt.Load(); interrupt != nil {
 		(*interrupt)()
@@ -260,8 +261,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		return err
 	}
 	defer rows.Close()
-	// Reading rows may run a slow text encoder. Watch stops the encoder when ctx is cancelled, so
-	// that it cannot delay the rollback of a release.
+	// Reading rows may run a slow text encoder, which could delay the rollback of a release. To
+	// prevent that, rows.Watch stops the encoder when ctx is cancelled.
 	_, stop := rows.Watch(ctx)
 	defer stop()
 	last, err := rows.LastArrival()
@@ -301,8 +302,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		// The scores cover rows only up to the last one stored, even if day d is over. An import
-		// that is in progress may still add rows for that day, and those must be evaluated later.
+		// Record that the scores end at the last stored row, even if day d is over. A running
+		// import may still add rows for that day, and those rows must be evaluated later.
 		h.open = &p
 		h.openEnd = slices.MinFunc([]examples.Mark{last, examples.EndOf(d.Add(day))},
 			examples.Mark.Compare)
@@ -328,8 +329,8 @@ func (w *Monitor) historyOf(name string) (h history, known bool) {
 	return h, known
 }
 
-// replace stores h as the model's history. Withhold may have been called since h was copied from
-// the stored history, so replace applies the stored Withheld version to h first.
+// replace stores h, a modified copy of a model's history. It preserves the effect of any call to
+// Monitor.Withhold that happened after the copy was made.
 func (w *Monitor) replace(name string, h history) {
 	w.updateHistory(name, func(old *history) {
 		h.withhold(old.Withheld)
@@ -338,8 +339,8 @@ func (w *Monitor) replace(name string, h history) {
 }
 
 // updateHistory modifies a model's history with the given callback. It writes the history to disk
-// if the result of saveKey has changed. If the write fails, the node continues from the last saved
-// position after a restart.
+// if the change could not be recomputed after a restart (see saveKey). If the write fails, a
+// restarted node continues from the history that was last saved.
 func (w *Monitor) updateHistory(name string, how func(*history)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

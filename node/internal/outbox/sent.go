@@ -18,14 +18,14 @@ type Sent struct {
 	// Policy is "plain" if coordinators can read this update, or "masked" if they can read only a
 	// sum that includes it.
 	Policy string `json:"policy"`
-	// For a masked update, Among is the number of nodes in its group, and Threshold is the minimum
-	// number of updates in a sum that can be unmasked. Both are 0 if the node restarted before it
-	// sent the update.
+	// `Among` is the number of nodes in a masked update's group. Threshold is the minimum number of
+	// updates that the group's sum must contain to be unmasked. Both are 0 if the node restarted
+	// before it sent the update.
 	Among     int `json:"among,omitempty"`
 	Threshold int `json:"threshold,omitempty"`
-	// Share is the largest fraction of the masked sum's weight that could come from this node. The
-	// weight of colluders is excluded from the total. Share is 0 if the update is not masked, or if
-	// the node restarted before it sent the update.
+	// Share is the maximum weight of this node's update, as a fraction of the total weight in the
+	// masked sum. The total excludes the weight of colluders. Share is 0 if the update is not
+	// masked, or if the node restarted before it sent the update.
 	Share     float64 `json:"share,omitempty"`
 	Mechanism string  `json:"mechanism"` // added noise: none or gaussian
 	// Clip is the L2 norm to which the update was clipped. 0 means that it was not clipped.
@@ -43,8 +43,8 @@ const (
 	OutcomePending = "pending"
 	OutcomeCounted = "counted"
 	OutcomeRefused = "refused"
-	// A receipt for a masked update does not show that the update is in the round's sum, so its
-	// outcome is OutcomeReceived until the round ends. The outcome then becomes OutcomeCounted, or
+	// A masked update has the outcome OutcomeReceived until its round ends, because its receipt
+	// does not show whether it is in the round's sum. Afterwards the outcome is OutcomeCounted, or
 	// OutcomeUncounted if the node's group or the whole attempt failed.
 	OutcomeReceived  = "received"
 	OutcomeUncounted = "uncounted"

@@ -71,11 +71,11 @@ func CSV(from, to int) string {
 // encodes.
 type Encoders struct {
 	Schema *schemas.Schema // schema of a job that uses the encoder
-	// Set holds the encoders by digest. Texts that are encoded directly through Set are not counted
-	// in Texts.
+	// Set holds the encoders by digest. Using an encoder directly from Set does not increment the
+	// `Texts` counter.
 	Set   vectors.Set
 	Texts atomic.Int64 // number of texts encoded so far
-	Gone  atomic.Bool  // A test sets Gone to simulate that the node has removed the encoder.
+	Gone  atomic.Bool  // Setting `Gone` to true simulates a node that has removed the encoder.
 	Each  func()       // Each, if not nil, is called once for every text that is encoded.
 }
 

@@ -32,11 +32,13 @@ type link struct {
 	client  *Client
 
 	dials atomic.Int64 // number of connections opened
-	// drops counts the connections that were closed after being open for longer than quietTimeout.
-	// callAt uses it to detect that a connection was dropped during a call.
+	// `drops` counts the connections that were closed after being open for longer than
+	// quietTimeout. The function callAt uses this count to detect that a connection was dropped
+	// during a call.
 	drops    atomic.Int64
 	received atomic.Int64 // bytes received
-	// signer caches the certificate chain of this coordinator's last receipt. It is never nil.
+	// signer caches the certificate chain from the last receipt that this coordinator signed. The
+	// pointer is never nil.
 	signer atomic.Pointer[signer]
 
 	mu       sync.Mutex // guards the fields below
@@ -108,9 +110,9 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// silence reports how long the link has received no data. The first result is the time since data
-// last arrived. The second is the part of that time since the outstanding liveness probe was sent.
-// The third is true if a probe is outstanding.
+// silence returns the time since the link last received data (`all`). If a liveness probe is
+// outstanding, `probing` is true. `probed` is then the time since the probe was sent or since data
+// last arrived, whichever is shorter.
 func (l *link) silence() (all, probed time.Duration, probing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,8 +21,9 @@ const (
 	// revoked, after its polls start failing. The polls may be failing only because the
 	// coordinators are electing a leader, so the timeout is short to avoid delaying the node.
 	membershipTimeout = time.Second
-	// ExcludedPollInterval is the minimum interval between polls of a node that has been revoked or
-	// cut off by a roster change (see PollFailure.IsStranded).
+	// ExcludedPollInterval is the minimum interval between a node's polls if the node has been
+	// revoked. It also applies if the node has rejected the coordinators' new roster and so cannot
+	// reach them (see PollFailure.IsStranded).
 	ExcludedPollInterval = time.Minute
 )
 
@@ -31,7 +32,8 @@ type reachability struct {
 	handshakes atomic.Int64 // number of TLS handshakes, including rejected ones
 
 	mu sync.Mutex // guards the fields below
-	// answered is set when a poll succeeds, and cleared when a poll fails at every coordinator.
+	// `answered` becomes true when a poll succeeds, and false when a poll fails at every
+	// coordinator.
 	answered bool
 	// excluded is the reason why the coordinators reject the node, or nil. Either the node was
 	// revoked, or the federation was restored from a backup made before the node enrolled.
@@ -121,10 +123,11 @@ func (c *reachability) check() error {
 		"node with --join-file and a new token", c.lastErr)
 }
 
-// handleUnreachable records that a poll failed at all coordinators. A failed TLS handshake does not
-// show whether the node has been revoked, so the node then asks about that in a separate call. If
-// the node is revoked or cut off by a roster change (see PollFailure.IsStranded), it waits before
-// it polls again, because each try costs a handshake with every coordinator.
+// handleUnreachable records that a poll failed at all coordinators. It may then ask them whether
+// the node has been revoked, because a failed TLS handshake does not show that.
+//
+// It delays the next poll if the node is revoked, or has rejected the coordinators' new roster (see
+// PollFailure.IsStranded). Each poll of such a node costs a handshake with every coordinator.
 func (c *Client) handleUnreachable(ctx context.Context, why error) {
 	if timeout := c.reachability.recordFailure(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()
@@ -156,7 +159,7 @@ func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why
 	req := &choirv1.MembershipRequest{Chain: chain,
 		Signature: seal.ProveMembership(c.id.Key, chain[0])}
 	ask := func(ctx context.Context, address string) *choirv1.MembershipReply {
-		// If the call fails, reply is nil, which is treated as no report of exclusion.
+		// Ignore the error. A nil reply is treated as if the coordinator had not excluded the node.
 		reply, _ := c.membershipAt(ctx, address, req)
 		return reply
 	}

@@ -56,8 +56,8 @@ func (v *view) acceptUnproved(k audit.KeptHead) error {
 }
 
 // accept verifies the log head in a coordinator's reply and stores it as the newest head. The
-// offered argument, if not nil, is another head that the caller wants to check. The log in the
-// reply must then be a continuation of the log under that head too.
+// caller may pass a second head (`offered`). accept then also checks that the reply's log is a
+// continuation of that second head's log.
 func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) error {
 	h, err := audit.DecodeHead(reply.Head)
 	if err != nil {
@@ -85,9 +85,9 @@ func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) er
 	return err
 }
 
-// checkSuccessor checks that the log head next may replace the node's newest stored head. Either
-// its log must be a continuation of the stored head's log, or the reply must prove that the
-// federation was restored from a backup.
+// checkSuccessor checks that a new log head (`next`) may replace the node's newest stored head.
+// Either the new head's log must be a continuation of the stored head's log, or the reply must
+// prove that the federation was restored from a backup.
 func (v *view) checkSuccessor(next audit.KeptHead, reply *choirv1.ProveHeadReply) error {
 	err := extends(next.Head, v.Newest.Head, reply)
 	r := v.justifyingRestore(next, reply)
@@ -115,16 +115,16 @@ func (v *view) recordFork(known, other audit.KeptHead) {
 	}
 }
 
-// justifyingRestore checks whether a reply proves that the federation was restored from a backup,
-// which allows the audit log to lose records. It returns the reply's restore record if all of the
-// following hold, and nil otherwise:
+// justifyingRestore checks whether a reply proves that the federation was restored from a backup. A
+// restore explains why records are missing from the audit log. The function returns the reply's
+// restore record if all of the following hold, and nil otherwise:
 //
 //   - The record is signed with the federation's root key.
-//   - The restore happened after the newest stored head and before the new head (next).
-//   - The new head extends the backup's log.
+//   - The restore happened after the newest stored log head and before the new head (`next`).
+//   - The new head's log is a continuation of the backup's log.
 //
-// A roster's version also indicates a restore, but is not sufficient evidence, because the
-// coordinators choose it.
+// A restore can also be inferred from the roster's version number. That is not proof, because the
+// coordinators choose the number.
 func (v *view) justifyingRestore(
 	next audit.KeptHead, reply *choirv1.ProveHeadReply,
 ) *audit.Restored {
@@ -141,8 +141,8 @@ func (v *view) justifyingRestore(
 			return r
 		}
 		if seal.Fingerprint(root.Raw) == v.Root {
-			// This root certificate was current when the newest head was stored. The remaining ones
-			// had already been replaced by then, so they are not trusted.
+			// Stop at the root certificate that was current when the newest log head was stored.
+			// Older roots had already been replaced by then, so they are not trusted.
 			break
 		}
 	}

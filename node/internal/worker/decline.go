@@ -19,9 +19,9 @@ import (
 // poll.
 const maxDeclines = 16
 
-// Decline declines a task because of an error (why), and queues a message about it for the next
-// poll. The error's full text stays on the node. The coordinators receive only a reason that is
-// safe to reveal.
+// Decline declines a task, and queues a message about it for the next poll. `why` is the error that
+// caused this. The error's full text stays on the node, and the coordinators receive only a reason
+// that is safe to reveal.
 func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 	if ctx.Err() != nil {
 		// The task was cancelled, for example because the node is stopping. A shutdown is reported
@@ -41,8 +41,9 @@ func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 	w.queueDecline(d)
 }
 
-// declineFor returns the message with which the node declines an attempt because of an error (why).
-// The message contains only a reason that is safe to reveal, not the error's full text.
+// declineFor returns the message with which the node declines an attempt. `why` is the error that
+// caused this. The message contains only a reason that is safe to reveal, not the error's full
+// text.
 func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 	d := &choirv1.Decline{Key: key}
 	public := reasons.New(reasons.TaskFailed)

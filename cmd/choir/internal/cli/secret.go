@@ -18,7 +18,7 @@ import (
 const MaxSecretBytes = 64 << 10
 
 // ReadSecret reads a secret from a file, which must be readable only by its owner. The path "-"
-// means standard input. The label argument names the secret in error messages.
+// means standard input. `label` is the secret's name in error messages.
 func ReadSecret(label, path string) ([]byte, error) {
 	if path == "-" {
 		b, err := io.ReadAll(io.LimitReader(os.Stdin, MaxSecretBytes))
@@ -63,8 +63,8 @@ func ReadSecretLine(label, path string) (string, error) {
 	return line, nil
 }
 
-// AskPassphrase prompts for a passphrase on the terminal without echoing it. Set the fresh argument
-// for a new passphrase, which the user must enter twice.
+// AskPassphrase prompts for a passphrase on the terminal without echoing it. If `fresh` is true,
+// the passphrase is a new one, and the user must enter it twice.
 func AskPassphrase(t *Terminal, prompt string, fresh bool) (string, error) {
 	fd := int(os.Stdin.Fd())
 	if !term.IsTerminal(fd) {
@@ -101,7 +101,7 @@ func BackupPassphrase(t *Terminal, file string, fresh bool) (string, error) {
 var errDeclined = errors.New("cancelled; nothing was changed")
 
 // Confirm asks a yes-or-no question on the terminal, and returns an error if the answer is no. If
-// the yes argument is true (the --yes flag), it returns nil without asking.
+// `yes` is true (the --yes flag), it returns nil without asking.
 func Confirm(t *Terminal, yes bool, question string) error {
 	if yes {
 		return nil

@@ -12,8 +12,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// ReadPEM reads all PEM blocks from a file. Every block must have the PEM type given by the kind
-// argument.
+// ReadPEM reads all PEM blocks from a file. The PEM type of every block must equal `kind`.
 func ReadPEM(path, kind string) ([][]byte, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -36,7 +35,7 @@ func parsePEM(path, kind string, b []byte) ([][]byte, error) {
 	return out, nil
 }
 
-// WritePEM writes PEM blocks to a file with mode 0600. The kind argument is their PEM type.
+// WritePEM writes PEM blocks to a file with mode 0600. `kind` is the PEM type of the blocks.
 func WritePEM(path, kind string, blocks ...[]byte) error {
 	var b []byte
 	for _, body := range blocks {

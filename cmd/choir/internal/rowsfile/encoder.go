@@ -96,8 +96,9 @@ var errNoText = usererr.WithHint(
 	"omit --encoder, or declare the column in the schema as {name: NAME, kind: text}")
 
 // setEncoder makes every text column in s use the named encoder instead of hashed n-grams. It does
-// nothing if name is empty. If the file has columns other than the texts and the label, it prints
-// which columns are encoded, because the user may have wanted to encode those other columns too.
+// nothing if name is empty. If the file also has non-text columns besides the label, setEncoder
+// prints a note that lists the encoded columns. The user may have expected the others to be encoded
+// too.
 func setEncoder(t *cli.Terminal, s *schemas.Schema, name string) error {
 	if name == "" {
 		return nil
@@ -129,9 +130,10 @@ func (d *Drafted) SetEncoder(t *cli.Terminal, name, file string) (err error) {
 	return err
 }
 
-// moveEncoders prepares the user's schema for being copied to another directory (to). It makes
-// encoder paths relative to that directory, and replaces all encoders with from.Encoder if that is
-// set. It modifies s, and returns the text of the copy with its comments preserved.
+// moveEncoders adapts the user's schema so that it can be copied to the directory `to`. It makes
+// the paths of text encoders relative to that directory. If from.Encoder is set, that encoder
+// replaces all others. moveEncoders modifies s, and returns the updated YAML text with its comments
+// preserved.
 func (from SchemaSource) moveEncoders(
 	s *schemas.Schema, text []byte, to string,
 ) (_ []byte, err error) {

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// minOneLabelRows is the minimum number of rows at which a constant label causes a warning.
+// minOneLabelRows is the minimum number of rows for the warning that all rows have the same label.
 const minOneLabelRows = 50
 
 // rowReader holds the state that the readers of all formats share. It builds rows for a schema and
@@ -49,9 +49,9 @@ func newRowReader(name string, s *schemas.Schema, config Parser) rowReader {
 		checker: validate.NewChecker(s, config.Review, config.AsIs)}
 }
 
-// readAll reads rows from the first function until io.EOF, and passes every row to the second. If
-// the schema derives sequences from earlier rows, no row is passed on until all rows have been
-// read. Rows with a validate.BadRow error are skipped, up to the configured limit.
+// readAll calls `next` to read rows until io.EOF, and passes every row to the callback `each`. If
+// the schema derives sequences from earlier rows, readAll reads all rows before it passes on any.
+// Rows with a validate.BadRow error are skipped, up to the configured limit.
 func (f *rowReader) readAll(
 	next func() (line int, row schemas.Row, err error), each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -268,9 +268,10 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	return schemas.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 
-// checkLabelsAndNumbers runs the checks on labels and numbers that need the whole file. It returns
-// an error if a column's decimal separators could all be thousands separators. If
-// Config.DecimalComma is set, that case only adds a warning to f.skipped.
+// checkLabelsAndNumbers runs the checks on labels and numbers that need the whole file. For
+// example, it returns an error if a column is ambiguous because all its decimal separators could
+// also be thousands separators. If Config.DecimalComma is set, such a column only causes a warning
+// in f.skipped.
 func (f *rowReader) checkLabelsAndNumbers() error {
 	config := f.fields.config
 	if config.Positive != "" && !f.fields.sawPositive {

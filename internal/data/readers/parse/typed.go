@@ -25,15 +25,15 @@ type typedRows struct {
 	// comma is true if the numbers in the file's text cells use a decimal comma. Numeric cells are
 	// then converted to text with a decimal comma too, so that both kinds are parsed alike.
 	comma bool
-	// commaIn lists the fields whose numeric cells are converted to text with a decimal comma even
-	// if r.comma is false.
+	// commaIn lists the columns in which numeric cells are always converted to text with a decimal
+	// comma, regardless of the file-wide setting (r.comma).
 	commaIn []int
 	ahead   []typedRow
 	whole   bool // true if readAhead reached the end of the file
 	last    typedRow
 	spool   *grid.Spool // holds a copy of a stream; nil if the file allows random access
-	// flags records, for each field, any signs of rounded numbers or of formulas that were never
-	// calculated.
+	// `flags` records which of the file's columns seem to contain rounded numbers, or formulas that
+	// were never calculated.
 	flags []cellFlags
 }
 
@@ -41,7 +41,7 @@ type typedRow struct {
 	line   int
 	fields []string
 	number []bool // per cell, true for a typed number and false for text
-	// flagged lists the row's cells that hold a formula or a number with very many digits.
+	// `flagged` lists the row's cells that hold either a formula or a number with very many digits.
 	flagged []flaggedCell
 }
 
@@ -99,8 +99,8 @@ func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, 
 
 func (p Parser) room() grid.Room { return *cmp.Or(p.Room, &grid.Room{}) }
 
-// openTyped opens a Parquet file or a workbook as a Table and reads its header. The packed argument
-// is the file's size before any gzip decompression.
+// openTyped opens a Parquet file or a workbook as a Table and reads its header. `packed` is the
+// file's size before any gzip decompression.
 func (p Parser) openTyped(
 	in *io.SectionReader, packed int64, name string, s *schemas.Schema,
 ) (*Table, error) {
@@ -194,8 +194,8 @@ func (p Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
 	return nil
 }
 
-// readAhead buffers the first rows for format detection, about as many as are sampled from a CSV
-// file.
+// readAhead buffers the file's first rows, which are used to detect its format. It reads about as
+// many rows as format detection reads from a CSV file.
 func (r *typedRows) readAhead() error {
 	const maxRows = 1000
 	for start := r.allowance; len(r.ahead) < maxRows; {

@@ -17,7 +17,7 @@ import (
 
 // part reads one XML file (a part) of the workbook's zip archive, token by token.
 type part struct {
-	limit io.LimitedReader // limits the size of a single token
+	limit io.LimitedReader // limits the size of a single XML token
 	xml   *xml.Decoder
 	depth int
 
@@ -26,9 +26,9 @@ type part struct {
 	text       []byte
 }
 
-// open opens one XML file of the workbook's zip archive. It counts the declared size against the
-// limit on decompressed bytes. The declared size can be trusted, because archive/zip never
-// decompresses more than that.
+// open opens one XML file of the workbook's zip archive. The uncompressed size that the archive
+// declares for the file counts towards the limit on decompressed bytes. That size can be trusted,
+// because archive/zip never decompresses more.
 func (r *Reader) open(name string) (*part, error) {
 	f := r.parts[name]
 	if f == nil {
@@ -97,8 +97,8 @@ func (p *part) attr(name string) string {
 // each reads a metadata file of the workbook, such as the styles or the list of sheets, and calls
 // the callback for every XML token.
 func (r *Reader) each(name string, see func(*part)) error {
-	// Callers keep data from this XML file in memory. They keep less than the file's size, so
-	// limiting that size also limits memory use.
+	// Limit the size of this XML file in order to limit memory use. Callers keep data from the file
+	// in memory, but that data is always smaller than the file.
 	if f := r.parts[name]; f != nil && f.UncompressedSize64 > uint64(r.file.Room.Bytes()) {
 		return fmt.Errorf("the workbook's part %.80q needs more memory than the reader's limit of %d "+
 			"MiB; copy the values to a new workbook, or save them as CSV UTF-8",

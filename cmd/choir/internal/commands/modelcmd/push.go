@@ -239,8 +239,9 @@ func servedRelease(
 	return served, client.Explain(err)
 }
 
-// resolveSettings sets the prediction thresholds and the pruning share. Flags take precedence over
-// the model file, which takes precedence over the served release. The served release may be nil.
+// resolveSettings sets the pushed model's prediction thresholds and the percentage of weights to
+// prune. Flags override the model file, and the model file overrides the currently served release
+// (`served`, which may be nil).
 func (c *pushCommand) resolveSettings(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, p *jobfile.Pushed,
 	served *choirv1.Release,

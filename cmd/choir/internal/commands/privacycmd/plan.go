@@ -50,8 +50,8 @@ type plannedRun struct {
 	NoiseMultiplier float64            `json:"noise_multiplier"`
 	Figures         map[string]float64 `json:"figures"` // nil if training diverged
 	Decides         string             `json:"-"`
-	// Alone is set if the nodes each add a share of the privacy noise. It is the epsilon that holds
-	// even if no other node is honest.
+	// `Alone` is the epsilon that holds even if no other node is honest. It is set only if each
+	// node adds just a share of the privacy noise.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
@@ -103,9 +103,8 @@ func (c *planCommand) experimentOfJob(
 	}
 	named := file.AsWritten()
 	if named.HasDefaultSettings() && named.Recommend == "" {
-		// The job file leaves the training settings to their defaults, which depend on the privacy
-		// settings. Use the values as written in the file, so that each simulated run picks its own
-		// defaults.
+		// The job file does not specify training settings, and their defaults depend on epsilon.
+		// Undo the defaults that were filled in, so that each simulated run picks its own.
 		d.Settings, d.Rounds = named.Settings, named.Rounds
 	}
 	d.Strategy = named.Strategy
