@@ -110,9 +110,9 @@ func awaitApproval(
 	}
 }
 
-// postJoin sends the join request to one coordinator. An approval contains the federation's root
-// certificate. postJoin accepts the approval only if this is the root that the token names, or a
-// newer root that has verifiably replaced it.
+// postJoin sends the join request to one coordinator. If the request is approved, the reply
+// contains the federation's root certificate. That certificate must be the one that the token
+// names, or a newer one that has verifiably replaced it.
 func postJoin(
 	ctx context.Context, deps Deps, token *seal.Token, address string, req *choirv1.JoinRequest,
 ) (*choirv1.JoinReply, error) {

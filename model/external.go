@@ -17,8 +17,8 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// ExternalName is the architecture name of a model that another program (a trainer) trains. It is
-// also the kind of that model's only layer.
+// ExternalName is the architecture name of an external model, which is trained by another program.
+// Such a model has a single layer, whose kind is also ExternalName.
 const ExternalName = families.ExternalKind
 
 // ErrExternal is returned for an external model that only its trainer can run.

@@ -55,7 +55,7 @@ type Node struct {
 
 	// The fields in this group handle the node's membership of the federation.
 	id       *identity.Identity
-	officers *identity.Officers // officers may be used only by the goroutine that calls Run.
+	officers *identity.Officers // only the goroutine that calls Run may use this field
 	client   *transport.Client
 	member   *membership.Member
 	witness  *witness.Witness
@@ -99,9 +99,9 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if err := erasure.CheckNotLeft(cfg.Dir); err != nil {
 		return nil, err
 	}
-	// Check that the node is enrolled before opening its data encryption key, because opening the
-	// key creates a new one if there is none. That could conflict with another process that is
-	// enrolling in this directory and creating its own key.
+	// Check the enrolment first, because deps.dataKey creates a data encryption key if there is
+	// none. Another process may be enrolling in this directory, and the two processes would then
+	// create conflicting keys.
 	if !identity.Exists(cfg.Dir) {
 		return nil, notEnrolled(cfg)
 	}
@@ -113,8 +113,8 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	if deps.Lab != nil {
 		n.env = simulatedEnvironment(deps.Lab, cfg.Name)
 	} else {
-		// Node.open later replaces deps.Now with a corrected clock, so pass a function that reads
-		// the field on each call.
+		// Wrap n.deps.Now in a closure, because Node.open later replaces that field with a
+		// corrected clock.
 		n.env = deployedEnvironment(func() time.Time { return n.deps.Now() })
 	}
 	if n.id, err = identity.Load(cfg.Dir, n.box); err != nil {

@@ -251,13 +251,13 @@ func (c *cohortSampler) available(clock float64) []string {
 	return names
 }
 
-// candidates returns the nodes that real coordinators should see as available in a round, so that
-// they sample the cohort that the experiment has planned. Normally the coordinators sample in the
-// same way as the experiment, so these are all available nodes. If the coordinators would sample
-// differently, candidates returns only the planned cohort.
+// candidates returns the nodes to make available to real coordinators in a round, so that they
+// sample the cohort that the experiment has planned. Normally, the coordinators sample exactly as
+// the experiment does, and the result is all available nodes. If they would sample differently, the
+// result is only the planned cohort.
 func (c *cohortSampler) candidates(m *participation) (names []string) {
-	// If nodes are sampled in fixed sets, real coordinators would form different sets than the
-	// experiment did. They would therefore sample a different cohort.
+	// With fixed sets of nodes, real coordinators would not reproduce the experiment's cohort,
+	// because they would form different sets.
 	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1)
 	if _, same := c.selector.(seedSelector); same && !sets {
 		return c.available(m.begin)

@@ -49,7 +49,8 @@ func (s CohortSettings) selector() (selector, error) {
 		selectByNumPy)
 }
 
-// seedSelector samples from the run's seed, using the same function as a real federation.
+// seedSelector samples nodes with the same function as a real federation. The sample is determined
+// by the run's seed.
 type seedSelector struct{}
 
 func (seedSelector) cohort(_ int, seed uint64, there []string, n int) []string {

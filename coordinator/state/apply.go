@@ -14,8 +14,8 @@ import (
 // Errors that callers can test for with errors.Is. Apply also rejects commands with other errors,
 // which carry only a message.
 var (
-	// ErrStale means that the round's number, attempt, phase or term is no longer the one that the
-	// command expects.
+	// ErrStale means that a command is out of date: the round number, attempt, phase or Raft term
+	// that it expects is no longer current.
 	ErrStale = errors.New("the command is out of date")
 	// ErrBudget means that too few nodes have budget left to form a minimum cohort, and that
 	// waiting will not help. The leader stores the error's text as the reason why the job failed.
@@ -48,7 +48,7 @@ var (
 // Either the round already has an update from the same node, or the node was revoked after sending
 // its update. The coordinator that proposed the batch removes these updates and proposes it again.
 type DuplicateError struct {
-	Nodes   []string // all nodes whose updates must be removed
+	Nodes   []string // nodes whose updates must be removed from the batch
 	Revoked []string // the subset of Nodes that was revoked
 }
 
@@ -201,10 +201,9 @@ func (t *transition) record(r audit.Record) {
 	t.Log, t.Ledger = t.Log.Append(audit.Encode(r)), t.Ledger.After(r)
 }
 
-// recordDate adds a timestamp to the audit log when the day has changed since the previous
-// timestamp. The ms argument is the command's time in Unix milliseconds, or 0 if the command has
-// none. recordDate skips commands that a person issued, because applyAs has already recorded their
-// time.
+// recordDate adds a timestamp to the audit log if the day has changed since the previous timestamp.
+// `ms` is the command's time in Unix milliseconds, or 0 if the command has no time. Commands that a
+// person issued are skipped, because applyAs has already recorded their time.
 func (t *transition) recordDate(ms int64) {
 	if day := ms / dayMS; ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day

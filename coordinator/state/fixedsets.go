@@ -22,8 +22,8 @@ func (m *Masks) Apart() bool { return m != nil && m.Grouping > 0 && !m.Whole }
 // SmallestSet returns the minimum number of nodes in one of the job's fixed sets.
 func (j *Job) SmallestSet() int { return max(secagg.MinGroup, j.Declared().Masks.LeastSum()) }
 
-// beginSets handles an OpenRound command that turns on fixed sets. The job then uses fixed sets in
-// this round and all later ones. It does nothing if the command does not request them.
+// beginSets turns on fixed sets of nodes if the OpenRound command requests them. The job then uses
+// fixed sets in this round and all later ones.
 func (j *Job) beginSets(c *choirv1.OpenRound) error {
 	if !c.Sets {
 		return nil
@@ -101,8 +101,8 @@ func (t *transition) regroup(j *Job) error {
 	case j.Regroups > 0:
 		return nil
 	case switches:
-	// The job has never used fixed sets. An empty Fixed alone would not show this, because a
-	// restore from backup may lose the sets while Grouping stays above 0.
+	// The job has never used fixed sets. Checking j.Fixed alone is not enough, because a restore
+	// from a backup can lose the sets but leave j.Grouping above 0.
 	case j.Grouping == 0 && len(j.Fixed) == 0:
 		return fmt.Errorf("regroup job %s: %w: the job has no fixed sets", j.Name, ErrState)
 	}
@@ -115,8 +115,8 @@ func (t *transition) regroup(j *Job) error {
 	}
 	j.Regroups = t.Log.Size() - 1
 	j.regroupIfRequested()
-	// If no round was open, the old sets have just been dissolved. The job then copies the fixed
-	// sets that other jobs have formed on the same table.
+	// j.Regroups is 0 if no round was open, so that the old fixed sets were dissolved immediately.
+	// In that case, adopt the fixed sets that other jobs have formed on the same table.
 	if j.Regroups == 0 {
 		t.inheritSets(j)
 	}

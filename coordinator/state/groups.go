@@ -25,18 +25,19 @@ type Masks struct {
 	Keys, Shares, Confirmations Digest  `json:",omitzero"`
 	Groups                      []Group `json:",omitempty"`
 
-	// Grouping identifies the fixed sets that the round uses: it is the value of Job.Grouping when
-	// the round opened, or 0 if the round uses none. Whole is true if each secure aggregation group
-	// is exactly one fixed set. Otherwise, Group.Sets lists the fixed sets within each group.
+	// Grouping identifies the round's fixed sets of nodes. It is a copy of Job.Grouping from when
+	// the round opened, or 0 if the round uses no fixed sets. `Whole` is true if each secure
+	// aggregation group is exactly one fixed set. Otherwise, Group.Sets lists the fixed sets within
+	// each group.
 	Grouping uint64 `json:",omitempty"`
 	Whole    bool   `json:",omitempty"`
 	// Blind is true if the round closed without any metrics for the model, because too few fixed
 	// sets of nodes sent an evaluation.
 	Blind bool `json:",omitempty"`
 
-	// Repeats is true if nodes would send exactly the same values in another round, as they do for
-	// statistics. Two sums of the same values could expose a node that is missing from one sum. If
-	// such a round is void, the run therefore fails instead of continuing with a new round.
+	// Repeats is true if nodes would send exactly the same values in another round, as in a
+	// statistics round. If such a round is void, the run fails instead of opening a new round.
+	// Otherwise, subtracting the two rounds' sums could expose a node that is in only one of them.
 	Repeats bool `json:",omitempty"`
 	// Void is true if the round was abandoned after nodes may have unmasked its sum. Its number
 	// must not be used again. Skipped marks one kind of void round: the federation was restored
@@ -123,8 +124,8 @@ func (m *Masks) Place(node string) (group, member int, ok bool) {
 type Totals struct {
 	Groups, GroupsCounted       uint32
 	Members, Sharers, Survivors uint32
-	// Viable, Confirmed and Counted each count the accepted updates in certain groups. For example,
-	// Viable covers the groups for which Group.Viable is true.
+	// These fields count the accepted updates in groups with the flag of the same name:
+	// Group.Viable, Group.Confirmed and Group.Counted.
 	Viable, Confirmed, Counted uint32
 }
 

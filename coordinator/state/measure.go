@@ -5,8 +5,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// measure adds the time and traffic measurements of an applied command to its job's Tally. The old
-// argument holds the jobs as they were before the command.
+// measure adds the time and traffic measurements of an applied command to its job's Tally. `old`
+// holds the jobs as they were before the command.
 func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
 	m, name := c.Measurement, tally.JobOf(c)
 	was := old[name]

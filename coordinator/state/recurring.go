@@ -12,9 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recurring job, one with every_ms, never finishes. After each run it is idle (shown as
-// "resting") and then trains again from the served model. An idle job is still in state running, so
-// it can be paused, resumed and stopped like any other job.
+// A job is recurring if its specification sets every_ms. Such a job never finishes. After each run,
+// it is idle (shown as "resting") until it trains again from the served model. An idle job keeps
+// the state "running", so it can be paused, resumed and stopped like any other job.
 
 // actionRetrain is the ControlJob action that starts the next run of an idle recurring job. Only
 // the leader can propose it.
@@ -35,13 +35,14 @@ func Again(job string, time int64, term uint64) *choirv1.Command {
 	}}}
 }
 
-// beginRest makes a job idle and schedules its next run. That run is due every_ms after the given
-// time (from), which is in Unix milliseconds.
+// beginRest makes a recurring job idle and schedules its next run. The run is due one interval
+// (spec.EveryMs) after the time `from`, which is in Unix milliseconds.
 func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
 	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
 	t.setReason(j, reason)
-	// The run that just ended was a trial, which must not shift the regular schedule. Keep the
-	// original due time, but let the nodes pause for at least a quarter of the interval.
+	// The run that just ended was a trial, which must not shift the regular schedule. Keep the next
+	// run's original due time. Postpone it only if the nodes would get a break of less than a
+	// quarter of the job's interval.
 	if j.Runs.Due > 0 {
 		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
 	}
@@ -51,8 +52,8 @@ func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason
 // runNow makes an idle job's next run due immediately, for example because new rows have arrived.
 // It returns false and changes nothing if the job may not run early.
 //
-// Before protocol version 4, Job.Ending is empty, so runNow always returns false. Replaying an old
-// log therefore rejects such a request, as the old version of choir did.
+// Before protocol version 4, it always returns false, because Job.Ending is not set. A request for
+// an early run in an old Raft log is therefore rejected on replay, as it was originally.
 func (s *State) runNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Time == 0 || j.hasFixedSchedule() || s.HeldByRecall(j) {
 		return false
@@ -133,9 +134,9 @@ func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
 	return nil
 }
 
-// chooseStart sets the model from which a new run starts, which is usually the newest release. It
-// returns the name of the action to write to the audit log. If the run does not continue from the
-// last round's model, the strategy's state is discarded, because it is valid only for that model.
+// chooseStart selects the model from which a new run starts, usually the newest release. It returns
+// the name of the action to write to the audit log. The strategy's state is valid only for the last
+// round's model, so it is discarded if the run starts from another model.
 func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) string {
 	if j.startsWithoutBaseline(b) {
 		return j.startWithoutBaseline()
@@ -205,8 +206,9 @@ func (s *State) checkDeletable(r Release) error {
 	return nil
 }
 
-// restingUntil describes when an idle job runs next, or returns "" if the job is not idle. It gives
-// no time if an update is pending, because the leader decides when that run starts.
+// restingUntil describes when an idle job runs next, or returns "" if the job is not idle. If the
+// next run will apply a pending change to the job's settings, the description has no time, because
+// the leader decides when that run starts.
 func (s *State) restingUntil(j *Job) string {
 	if j.Wakes == 0 || j.State != JobRunning {
 		return ""

@@ -17,7 +17,7 @@ import (
 const ActionKeep = "keep"
 
 // modelsToKeep returns the number of past models that a new job keeps. Before protocol version 2 it
-// is 0: such jobs keep all models until an operator sets a number.
+// returns 0, which means that the job keeps all models until an operator sets a limit.
 func (t *transition) modelsToKeep(spec *choirv1.JobSpec) uint32 {
 	if !protocol.Retention.In(t.Speaks()) {
 		return 0
@@ -76,9 +76,9 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
 	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().Guarded() {
-		// The job is neither masked nor private, and never was, because a change of settings cannot
-		// weaken protection. Record this in its releases, so that nodes may still report their
-		// metrics when the job is gone.
+		// The job is neither masked nor private. It never was, because these protections cannot be
+		// turned off. Record this in the job's releases, so that nodes may still report metrics for
+		// the releases after the job is deleted.
 		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })
 	}
 	if protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(j.MustSpec()) {

@@ -18,8 +18,8 @@ const (
 	// privateEncoderRounds is the default number of rounds for a private job whose inputs come from
 	// a pretrained encoder.
 	privateEncoderRounds = 40
-	// manyClasses is a threshold on the label's number of classes. Above it, each class is assumed
-	// to have few rows, and a private job gets different defaults that are tuned for accuracy.
+	// If the label has more than manyClasses classes, each class is assumed to have few rows. A
+	// private job then gets different defaults, which are tuned for accuracy.
 	manyClasses = 10
 )
 
@@ -61,10 +61,12 @@ func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 }
 
 // settingsForPrivateVectors chooses the default settings for a private job whose schema uses a
-// pretrained encoder. Each node sends one noised gradient per round, and the coordinator takes the
-// training step. If the nodes took several steps themselves, nodes with different classes would
-// drift apart. The coordinator uses Adagrad, which bounds how far noise moves a weight, regardless
-// of epsilon and the number of rows.
+// pretrained encoder.
+//
+// Each node sends one noisy gradient per round, and the coordinator takes the training step.
+// Several local steps would make the models of nodes with different classes drift apart. The
+// coordinator uses Adagrad, which limits how far noise can move a weight, whatever the epsilon and
+// the number of rows.
 func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
@@ -75,8 +77,8 @@ func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg
 	} else if schema.Classes() > manyClasses {
 		s.Strategy.ServerRate, p.Clipping = .3, cmp.Or(p.Clipping, mechanism.PlainClipping)
 	}
-	// Make each node compute one gradient per round. A job in which the nodes add the noise jointly
-	// always works that way, so it needs no such defaults.
+	// Make each node compute one gradient per round. These defaults are unnecessary if the nodes
+	// add the noise jointly, because such a job always uses one gradient per round.
 	if !mechanism.SharesNoise(*p) {
 		p.Steps, p.SampleRate = cmp.Or(p.Steps, 1), cmp.Or(p.SampleRate, .5)
 		s.Local.LearningRate = 1 / cmp.Or(p.Clip, 1)

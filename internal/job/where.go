@@ -13,7 +13,7 @@ import (
 var whereClause = regexp.MustCompile(
 	`^([A-Za-z0-9._-]+)\s*(?:in\s*\[([^\[\]]*)\]|=\s*([^\s\[\],]+))$`)
 
-// parseWhere parses the value of the where key, such as "region in [1, 2] and tier = gold".
+// parseWhere parses a job's `where` setting, such as "region in [1, 2] and tier = gold".
 func parseWhere(text string) ([]*choirv1.LabelMatch, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil

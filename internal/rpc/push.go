@@ -69,8 +69,9 @@ func jobMessages(job *choirv1.SubmitJobRequest) []*choirv1.PushRequest {
 	return all
 }
 
-// NextOfModel reads the stream that Push sends, and returns the next message that is not a chunk of
-// the job's validation or public data. It appends any such chunks to job.Validation and job.Public.
+// NextOfModel returns the next message of the model file from the stream that Push sends. If it
+// first receives chunks of the job's validation or public data set, it appends them to
+// job.Validation or job.Public.
 func NextOfModel(
 	stream interface {
 		Recv() (*choirv1.PushRequest, error)

@@ -15,8 +15,8 @@ import (
 // one scale, so the income's small weight would be rounded to 0. Pruning would remove that weight
 // first, too.
 
-// inputScale describes the distribution of an input by its mean and its spread (the size field).
-// The input's values differ from the mean by at most a few times the spread.
+// inputScale describes the distribution of a model input by its mean and its spread (`size`). The
+// spread is similar to a standard deviation: no value is more than a few spreads from the mean.
 type inputScale struct{ mean, size float32 }
 
 var unitScale = inputScale{0, 1}
@@ -59,7 +59,7 @@ func withStandardisedInputs(m *model.Model) (*model.Network, []float32, error) {
 	return network, params, err
 }
 
-// needsStandardising reports whether values are far from standardised.
+// needsStandardising reports whether an input's mean is far from 0 or its spread is far from 1.
 func (s inputScale) needsStandardising() bool {
 	return s.size < .25 || s.size > 4 || max(s.mean, -s.mean) > 4
 }
@@ -88,8 +88,8 @@ func inputScales(m *model.Model) []inputScale {
 	return out
 }
 
-// outputScales returns the mean and spread of each output of a layer. Layers that mix their inputs
-// are assumed to produce standardised outputs.
+// outputScales returns the mean and spread of each output of a layer. If the layer combines several
+// inputs into one output, as a dense layer does, it assumes a mean of 0 and a spread of 1.
 func outputScales(
 	l model.LayerSpec, info model.LayerInfo, params []float32, known map[string][]inputScale,
 ) (out []inputScale) {

@@ -52,8 +52,9 @@ func Quantise(q []int8, x []float32, inverse float32) {
 // finite, the scale is NaN.
 func QuantiseRow(q []int8, x []float32) float32 { return quantiseBy(q, x, MaxAbs(x)/127) }
 
-// quantiseBy quantises x to int8 values with the given scale, and writes them to q. It returns the
-// scale, except for the special cases that QuantiseRow describes.
+// quantiseBy quantises x to int8 values with the given scale, writes them to q, and returns the
+// scale. If the scale is too small or not finite, it sets q to zeros and returns 0 or NaN,
+// respectively.
 func quantiseBy(q []int8, x []float32, scale float32) float32 {
 	if !(scale >= smallestNormal) || math.IsInf(float64(scale), 0) {
 		clear(q)

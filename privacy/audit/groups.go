@@ -30,10 +30,9 @@ type GroupsFixed struct {
 	GroupOf []uint32 // group number (from 1) of each node in the cohort; 0 means no group
 	Groups  []GroupTerms
 
-	// InSets is true if the round's evaluations and statistics are summed only over the job's fixed
-	// sets of nodes. If Whole is also true, each group is exactly one fixed set. Otherwise,
-	// evaluations use smaller fixed sets within each group, and the Sets field lists them as bit
-	// masks.
+	// InSets is true if the round sums evaluations and statistics only over the job's fixed sets of
+	// nodes. If `Whole` is also true, each group is exactly one fixed set. If `Whole` is false,
+	// each group contains smaller fixed sets for evaluations, which `Sets` lists as bit masks.
 	InSets, Whole bool
 	Sets          [][]uint64
 }
@@ -51,7 +50,7 @@ type SharersFixed struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	Shares  [32]byte // digest of the sealed shares
+	Shares  [32]byte // digest of the members' encrypted secret shares
 	// Sharers has one bit mask per group, which selects the members that distributed their shares.
 	// The mask is 0 if the group is excluded from the round.
 	Sharers []uint64
@@ -79,8 +78,9 @@ type GroupsCounted struct {
 	// LeftOut lists, in sorted order, the nodes whose updates were accepted but are missing from
 	// the sum because their group was excluded.
 	LeftOut []string
-	// Sets lists, for each entry in Groups, the fixed sets whose evaluations are included in the
-	// RoundClosed record. It is empty if no evaluations are included.
+	// Sets lists the fixed sets of nodes whose evaluations are included in the RoundClosed record.
+	// It has one list for each element of the Groups field, or is empty if no evaluations are
+	// included.
 	Sets [][]uint64
 }
 
@@ -91,8 +91,8 @@ type RoundVoid struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	// Skipped is true if the round was unmasked before a restore from a backup, and the restore
-	// lost the round's Charged record.
+	// Skipped is true if the round is void because of a restore from a backup. Nodes had unmasked
+	// the round's sum before the restore, but the backup lacks the round's Charged record.
 	Skipped bool
 }
 

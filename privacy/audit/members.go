@@ -172,8 +172,8 @@ func (h *history) remove(r *CoordinatorRemoved) error {
 
 // CheckApproval checks the certificates of a machine that is approved as a coordinator. The root
 // must have certified both keys from the join request, and the certificates must be valid at the
-// given time. The chain argument certifies the coordinator's own key. The issuer argument is a
-// constrained CA certificate for issuerKey, with which the coordinator issues other certificates.
+// given time. `chain` certifies the coordinator's identity key (`key`). `issuer` is a constrained
+// CA certificate for issuerKey, the key with which the coordinator issues certificates.
 func CheckApproval(
 	root *x509.Certificate, name string, key, issuerKey []byte, chain [][]byte, issuer []byte,
 	now time.Time,

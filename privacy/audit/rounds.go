@@ -27,12 +27,12 @@ type jobHistory struct {
 	ended   string // final state; empty until the job ends
 	paused  bool   // true while the job is paused and may open no round
 	waiting bool   // true while the job is idle, waiting for its next run
-	failed  bool   // true while the job is idle in the middle of a failed run
+	failed  bool   // true after a run has failed, until the job retries it or starts a new run
 	// served is the digest of the float32 model of the job's newest release. Releases without a
 	// published variant are ignored.
 	served [32]byte
-	// baseline is the digest of a float32 model that another job released and that this job must
-	// outperform; see Baseline.
+	// baseline is the digest of the float32 model that this job must outperform. Another job
+	// released that model; see the Baseline record.
 	baseline  [32]byte
 	resumedAt int  // index of the record that started the latest run
 	stopping  bool // true if the job stops when its open round ends
@@ -43,8 +43,8 @@ type jobHistory struct {
 	// therefore skipped the statistics round.
 	hasStartModel bool
 	next          uint64 // number of the next round
-	// lastAttempt is the number of the latest attempt at the round that has yet to close (next). It
-	// is 0 if that round has not been attempted.
+	// lastAttempt is the number of the latest attempt at the job's current round (`next`). It is 0
+	// if that round has not been attempted.
 	lastAttempt uint32
 	last        *attemptHistory     // most recently opened attempt; nil before the first
 	model       [32]byte            // result of the last closed round, or the initial model
@@ -56,8 +56,8 @@ type jobHistory struct {
 	candidates [][32]byte
 
 	run RunPlanned // plan of the current run; zero if there is none
-	// unplanned is true from the start of a run until its RunPlanned record or its first round. A
-	// RunPlanned record is allowed only during this time.
+	// unplanned is true while a RunPlanned record is allowed. It is set when a run starts, and
+	// cleared by that record or by the run's first round.
 	unplanned     bool
 	hasStatistics bool // whether a statistics round has closed
 	trials        int  // number of trials since the last ordinary run
@@ -65,18 +65,23 @@ type jobHistory struct {
 	steps   []int32 // steps holds the quantisation step sizes from the job's latest RoundSteps record.
 	stepped uint64  // stepped is the round number in the job's latest RoundSteps record.
 
-	// exempt holds the nodes that were not charged for the rounds that a restore may have lost.
-	// Each value is the node's enrolment record at the time of that charge.
+	// After a restore from a backup, a job charges nodes privacy budget for rounds that may have
+	// been lost. `exempt` holds the nodes that were not charged, each with its enrolment record at
+	// that time. The job may not invite them until they re-enrol.
 	exempt map[string]*Enrolled
 
 	terms            *JobTerms      // nil if the job predates protocol version 2
 	update           *pendingUpdate // pending change of the job's terms, or nil
-	approved, halted bool           // set by an officer's decision
-	// limits holds the expiry date and the limit on added rounds of the current approval.
+	approved, halted bool           // whether an officer has approved or halted the job
+	// limits holds the limits of the officer's current approval: when it expires, and how many
+	// rounds may be added.
 	limits Limits
-	// These fields count training rounds. submitted is the number in the job's original terms.
-	// added is the number that operators added later, and recurred is the number that later runs
-	// added. trainings is the number that have closed.
+	// These fields count training rounds:
+	//
+	//   - submitted: rounds in the job's original terms
+	//   - added: rounds that operators added later
+	//   - recurred: rounds that later runs of a recurring job added
+	//   - trainings: rounds that have closed
 	submitted, added, recurred, trainings uint64
 
 	// unmasked is true if the sum of the current round may have been unmasked, but the round is not
@@ -86,9 +91,9 @@ type jobHistory struct {
 	// mustFail is true if the current run cannot continue after a void round, because the next
 	// round would compute the same sum again. The run may then open no further round.
 	mustFail bool
-	// inSets is true once the job's masked rounds sum over fixed sets of nodes. regroups is true if
-	// a person has requested new sets. The existing sets are then discarded when the next round
-	// opens.
+	// inSets is true once the job's masked rounds sum over fixed sets of nodes. `regroups` is true
+	// if a person has requested new fixed sets, in which case the existing ones are discarded when
+	// the next round opens.
 	inSets, regroups bool
 }
 
@@ -107,12 +112,12 @@ type attemptHistory struct {
 	*RoundOpened
 	phase    phase
 	batches  map[[32]byte]bool
-	sum      [32]byte        // sum of the last batch
+	sum      [32]byte        // digest of the sum of the last accepted batch of updates
 	accepted map[string]bool // nodes whose updates were accepted
 	// goal is the number of updates that the attempt waits for. No further batch is accepted once
 	// it is reached.
 	goal    int
-	count   int // number of updates counted so far; weight is their total weight
+	count   int // number of updates accepted so far; `weight` is the sum of their weights
 	weight  int64
 	masks   *maskedAttempt
 	void    bool
@@ -175,7 +180,8 @@ func (h *history) findAttempt(
 	return j, a, nil
 }
 
-// open checks the number, kind and cohort of a new attempt, and that the job may open a round.
+// open checks a RoundOpened record: the job must be allowed to open a round, and the round's
+// number, kind and cohort must be valid.
 func (h *history) open(r *RoundOpened) error {
 	j, err := h.idleJob(r.Job)
 	if err != nil {
@@ -234,7 +240,7 @@ func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 		want = []uint8{j.last.RoundKind}
 	case r.Round == j.run.Began:
 		want = []uint8{roundStatistics}
-	case j.candidates != nil: // The evaluation round has closed, so no kind of round is allowed.
+	case j.candidates != nil: // No round may follow a closed evaluation round.
 	case j.trained == 0 && !j.hasStartModel, j.run.Began > 0 && j.trained <= j.run.Began:
 		want = []uint8{roundTraining}
 	default:
@@ -379,8 +385,8 @@ func (h *history) charge(r *Charged) error {
 }
 
 // close checks a RoundClosed record against the batches of updates that the round accepted. The log
-// contains only digests of sums, so the round's sum can be checked only for an unmasked round with
-// a single batch.
+// holds only the digests of sums, and digests cannot be added. The round's sum is therefore checked
+// only if the round has a single batch and does not use secure aggregation.
 func (h *history) close(r *RoundClosed) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseCharged)
 	if err != nil {
@@ -444,11 +450,12 @@ func (h *history) abandon(r *RoundAbandoned) error {
 	return nil
 }
 
-// mayRelease reports whether the model of the given round may be released. The model of the last
-// training round always may. If the job had an evaluation round, an earlier model may be released
-// only if that round measured it. Otherwise the model of any training round is allowed: the
-// coordinators may have chosen it on a public validation set, and the log does not record those
-// measurements.
+// mayRelease reports whether the model of the given training round may be released. The last
+// training round's model is always allowed. If the job had an evaluation round, an earlier model is
+// allowed only if the evaluation round measured it.
+//
+// Without an evaluation round, any earlier model is allowed. The coordinators may have chosen it on
+// a public validation set, and the log does not record such measurements.
 func (j *jobHistory) mayRelease(round uint64) bool {
 	model, made := j.roundModels[round]
 	return made && (round == j.trained || j.candidates == nil ||
@@ -483,8 +490,8 @@ func (j *jobHistory) madeByRound(model [32]byte) bool {
 	return false
 }
 
-// release checks that a training round produced the released model, and that the evaluation round
-// measured its variants.
+// release checks a Released record. The model must come from a training round, and the evaluation
+// round must have measured the model's variants.
 func (h *history) release(r *Released) error {
 	defer func() { h.announced = nil }()
 	if a := h.announced; a != nil && (r.Model != a.Model || r.Version != a.Version) {
@@ -585,14 +592,15 @@ func (h *history) control(r *JobControlled) error {
 	case "early": // early stopping: the job ends after its current training round
 		allowed = allowed && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
 			j.last.RoundKind == roundTraining
-	// A run has ended, and the job waits for its next run. The run may have ended with a release,
-	// or without one because the served model was better or because its rounds were void.
+	// A run has ended, and the job waits for its next run. The run need not have made a release:
+	// the served model may have been better, or the run's rounds may have been void.
 	case "rest":
 		evaluable := !j.paused && !j.stopping && (j.trained > 0 || j.hasStartModel)
 		allowed = allowed && j.ended == "" && !j.waiting &&
 			(j.last == nil || j.last.phase == phaseOver) && (evaluable || j.last != nil && j.last.void)
 		j.waiting = true
-	// A new run starts, from the served release ("again") or from the job's last model ("onward").
+	// A new run starts. With the action "again", it starts from the served release. With "onward",
+	// it starts from the job's last model.
 	case "again", "onward":
 		allowed = j.ended == "" && !j.paused && !j.stopping && j.waiting && r.Rounds > 0 &&
 			j.recur(r.Rounds)
@@ -618,9 +626,9 @@ func (h *history) control(r *JobControlled) error {
 			"at that point",
 			r.Job, r.Action, r.Rounds)
 	}
-	// An action that adds rounds must change the digest of the job's specification. The exception
-	// is a new run after a failed one. If the failed run never opened a round, the new run plans
-	// the same rounds, and the digest stays the same.
+	// An action that adds rounds must change the digest of the job's specification. A new run after
+	// a failed run is exempt: if the failed run never opened a round, the new run plans the same
+	// rounds and the digest does not change.
 	changed := r.Spec != j.spec || failed
 	if changed != (r.Rounds > 0 || r.Action == "early") {
 		return fmt.Errorf("job %s received the action %q with %d added rounds; the job's specification "+
@@ -638,9 +646,9 @@ func (j *jobHistory) startFromServed() {
 	}
 }
 
-// continueJob clears the ended state of a job that continues with the given number of additional
-// rounds. If rounds are added after an evaluation round, training resumes at the next round number.
-// This applies even if the evaluation round was abandoned.
+// continueJob marks a job as no longer ended, because it continues with the given number of
+// additional rounds. If the job's last round was an evaluation round, the additional rounds start
+// at the next round number. This applies even if the evaluation round was abandoned.
 func (j *jobHistory) continueJob(rounds uint64) {
 	j.ended = ""
 	if rounds > 0 {

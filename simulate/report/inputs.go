@@ -79,9 +79,9 @@ func trainerDirs(runs []Run) (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// dirsDiffer reports whether trainers in different directories produced different models from the
-// same seed. If so, the directories contain inputs without a recorded digest, such as the trainer's
-// own data.
+// dirsDiffer reports whether two runs with the same seed but different trainer directories produced
+// different models. That indicates that the directories hold different inputs for which no digest
+// is recorded, such as the trainer's own data.
 func dirsDiffer(runs []Run) bool {
 	bySeed := map[uint64]*Run{}
 	for i := range runs {

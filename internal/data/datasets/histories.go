@@ -31,10 +31,10 @@ func (h *Histories) Windows(length int) Set {
 	return s
 }
 
-// Queries returns one evaluation example per user. The target is the user's validation item, or the
-// test item if the test argument is true. The input is the window of items before the target. The
-// second result (seen) holds all of each user's items before the target, which a recommender should
-// not offer again.
+// Queries returns one evaluation example per user. The target is the user's validation item or, if
+// `test` is true, the test item. The input is the last `length` items before the target. The result
+// `seen` lists all of each user's items before the target, which a recommender should not offer
+// again.
 func (h *Histories) Queries(length int, test bool) (s Set, seen [][]int32) {
 	s = Set{Input: []int{length}, Targets: 1, Classes: h.MaxItem + 1}
 	for u, items := range h.Train {

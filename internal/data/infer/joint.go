@@ -34,8 +34,9 @@ type JointOptions struct {
 	NoOwner bool            // if true, the schema gets no owner column
 }
 
-// JointDraft is a schema that matches several files. Unlike in a single-file draft, the key and the
-// owner column are applied to the schema rather than suggested, so Draft.Key is empty.
+// JointDraft is a draft schema that matches several files. A draft for a single file only suggests
+// a key column and an owner column, but a JointDraft sets them in the schema. Draft.Key is
+// therefore empty.
 type JointDraft struct {
 	*Draft
 	Settings       []readers.CSV // the format options of each file
@@ -164,9 +165,9 @@ func (c *collection) profileFile(e *nodeFile) error {
 	return err
 }
 
-// borrowDateOrder resolves an ambiguous day/month order, which is common in small files. It uses
-// the order of the other files that have the same date separator, if they agree. It returns a
-// warning for each such guess.
+// borrowDateOrder handles files in which it is unclear whether the day or the month comes first, as
+// is common in small files. It takes the order from the other files that use the same date
+// separator, provided that they all agree. It returns a warning for each such guess.
 func (c *collection) borrowDateOrder() (warnings []string, err error) {
 	for _, e := range c.files {
 		at := slices.IndexFunc(e.columns,
@@ -205,8 +206,8 @@ func (p *profile) dateSeparator() byte {
 	return 0
 }
 
-// skipUndated raises each file's SkipBad limit so that rows without a time are skipped, if the
-// schema requires a time.
+// skipUndated makes imports skip the rows that have no time, if the schema requires a time. It does
+// so by raising each file's limit on invalid rows (SkipBad).
 func (c *collection) skipUndated(s *schemas.Schema) {
 	at := slices.IndexFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time && c.Required })
@@ -217,8 +218,8 @@ func (c *collection) skipUndated(s *schemas.Schema) {
 	}
 }
 
-// fit detects the format options with which each file matches a schema. The caller's options take
-// precedence.
+// fit detects, for each file, the format options that make the file match the schema s. Options
+// that the caller has set take precedence.
 func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	out := &Draft{Schema: s}
 	positive := c.files[0].how.Positive
@@ -232,8 +233,9 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	for _, e := range c.files {
 		given := e.how
 		if err := c.profileFile(e); err != nil || !slices.Contains(unfit, e) {
-			// Restore the caller's format options if the file already matched the schema, or if
-			// profiling failed. In the second case, the validation below reports the error.
+			// Go back to the caller's format options if the file already matched the schema with
+			// them, or if profiling failed. A profiling error is ignored here, because the
+			// validation below reports it.
 			e.how = given
 		}
 	}
@@ -253,8 +255,8 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	}
 	for _, e := range unfit {
 		_, err := c.check(e, s)
-		// If there is only one file, choir try can use it even if its keys are invalid. Validate
-		// the file again without the key, and only warn if that succeeds.
+		// choir try can use a single file even if its key column has invalid values. Validate the
+		// file again without key columns. If that succeeds, report the original error as a warning.
 		if err != nil && len(c.files) == 1 {
 			refusal := err
 			if _, err = c.check(e, s.WithoutKeys()); err == nil {

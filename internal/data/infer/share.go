@@ -8,14 +8,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ToShare returns a version of a table's schema that is safe to share, without the categories and
-// listed ids that might identify a person. A value is kept if it is in the schema that a user
-// configured (the second argument). It is also kept if it is frequent and does not look personal.
-// The label keeps its rare classes.
+// ToShare returns a version of a table's schema that is safe to share. It removes the categories
+// and listed ids that might identify a person. It keeps a value that is frequent and does not look
+// personal, or that appears in the schema that a user configured (`set`). It also keeps the rare
+// classes of the label.
 //
-// The rows function must call its callback for every row of the table. It is called at most once.
-// The result never contains the placeholders of removed values, even if the configured schema is
-// the table's own schema.
+// The `rows` function must pass every row of the table to its callback. ToShare calls `rows` at
+// most once. The result never contains the placeholders of removed values, even if `set` is the
+// table's own schema.
 func ToShare(
 	table, set *schemas.Schema, rows func(each func(schemas.Row)) error,
 ) (*schemas.Schema, error) {
@@ -59,8 +59,8 @@ func ownerPlace(s *schemas.Schema) int {
 	return schemas.Places(s)[k]
 }
 
-// shrinkIDs sets the Max of a listed id column, and of the history columns derived from it, to the
-// length of its list.
+// shrinkIDs sets the Max of an id column to the number of ids that the column lists. It gives the
+// same Max to the history columns that are derived from the id column.
 func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
 	was := of.Max
 	of.Max = float64(len(of.Categories))
@@ -71,22 +71,24 @@ func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
 	}
 }
 
-// tally counts, for each value that a column lists, how many rows and how many row owners have it.
+// tally counts how often each category or id of a column occurs: in how many rows, and for how many
+// row owners.
 type tally struct {
 	column, place int
-	first         float64 // the number that a row stores for the column's first category or id
-	words         []wordTally
+	// the number that represents the column's first category (0) or id (1) in a row
+	first float64
+	words []wordTally
 }
 
 type wordTally struct {
 	set    bool // whether the value is listed in the schema that a user configured
 	rows   int
-	owner  float64 // the first row owner seen with the value
+	owner  float64 // owner of the first row that has this category or id
 	owners int     // number of distinct row owners, capped at 2
 }
 
-// newTally returns a tally for column k, or nil if the column lists only values that a user
-// configured.
+// newTally returns a tally that counts the categories or ids of column k. It returns nil if all of
+// them appear in the schema that a user configured (`set`).
 func newTally(table *schemas.Schema, k int, set *schemas.Schema) *tally {
 	c, known := &table.Columns[k], map[string]bool{}
 	if len(c.Categories) == 0 || c.Part != "" {
@@ -129,9 +131,9 @@ func (t *tally) observe(row schemas.Row, owner int) {
 	}
 }
 
-// listable returns those categories or ids of the column that are safe to share. minRows is the
-// number of rows in which a value must occur. The first value is always kept, because the list
-// cannot be empty and a user configured that value when the column was created.
+// listable returns the column's categories or ids that are safe to share. A value that occurs in
+// fewer than minRows rows counts as rare. The column's first value is always kept, because the list
+// must not be empty. A user configured that value when the column was created.
 func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
 	p := &profile{header: coltype.Of(c.Name), words: map[string]int{}}
 	for i, word := range c.Categories {

@@ -18,10 +18,11 @@ type CSV parse.Config
 type (
 	// Filter selects rows by the value of one column.
 	Filter = parse.Filter
-	// Scoring passes information about a file and its rows to the caller of ReadForScoring.
+	// Scoring is the state that the parser shares with a caller of ReadForScoring, which reads a
+	// file for batch prediction.
 	Scoring = parse.Scoring
-	// Room limits the memory and temporary disk space used to read Parquet files, workbooks and
-	// images.
+	// Room holds the limits on memory and temporary disk space for reading Parquet files, workbooks
+	// and images.
 	Room = grid.Room
 )
 
@@ -32,8 +33,8 @@ var ErrNoColumn = parse.ErrNoColumn
 // Check returns an error that names the first invalid setting.
 func (c CSV) Check() error { return parse.Config(c).Check() }
 
-// NewParser returns a parser with the given format options that supports all formats, including
-// Parquet and Excel.
+// NewParser returns a parser for all file formats, including Parquet and Excel. The parser uses the
+// given format options.
 func NewParser(how CSV) parse.Parser {
 	return parse.Parser{Config: parse.Config(how), Decoder: decoder{}}
 }
@@ -46,18 +47,21 @@ func ReadCSV(
 	return err
 }
 
-// Read calls each for every row of a CSV file, passing the number of the line on which the row
-// starts. The callback may keep the row. The header names the columns, in any order and letter
-// case; lines above it, such as a title, are skipped. Every column of the schema must be present. A
-// column that is neither in the schema nor in its Ignore list is an error unless it is empty. Read
-// supports gzip, UTF-16, GBK, all line endings, byte-order marks and quoting. An empty field is a
-// missing value. Errors start with "name:line:".
+// Read reads a CSV file, and passes every row to the callback `each`, with the number of the line
+// on which the row starts. The callback may keep the row.
 //
-// If the schema sets Grow, extra columns and unlabelled rows are skipped, and optional columns may
-// be absent. The returned Skipped lists them. For new values, see Growth.
+// The header names the columns, in any order and letter case; lines above it, such as a title, are
+// skipped. Every column of the schema must be present. A column that is neither in the schema nor
+// in its Ignore list is an error unless it is empty. Read supports gzip, UTF-16, GBK, all line
+// endings, byte-order marks and quoting. An empty field is a missing value. Errors start with
+// "name:line:".
+//
+// If the schema sets `Grow`, extra columns and unlabelled rows are skipped, and optional columns
+// may be absent. The returned validate.Skipped lists these cases. For values that are new to the
+// schema, see `Growth`.
 //
 // Read also accepts a Parquet file or an Excel workbook, which it detects by content. If r does not
-// support random access, such a file is first copied to a temporary file; see Room.
+// support random access, such a file is first copied to a temporary file; see [Room].
 //
 // Memory use does not grow with the file size, with one exception: if the schema derives sequences
 // from earlier rows, all rows are buffered and then delivered in chronological order.
@@ -67,15 +71,15 @@ func (c CSV) Read(
 	return FormatCSV.Read(r, name, s, c, each)
 }
 
-// ReadJSONL reads a file with one JSON object per line, and calls each with every row and its line
-// number. The callback may keep the row. A file that consists of a single array of objects is also
-// accepted.
+// ReadJSONL reads a file with one JSON object per line, and passes every row and its line number to
+// the callback `each`. The callback may keep the row. A file that consists of a single array of
+// objects is also accepted.
 //
-// Each key must be a column of the schema or a name in its Ignore list, and may occur at most once.
-// Values are numbers, strings (parsed as in CSV), true, false, or a list of numbers for a sequence.
-// A null or absent value is treated as missing. Empty lines are ignored, and up to skipBad invalid
-// lines are counted and skipped. Errors start with "name:line:" and name the key. See CSV.Read for
-// encodings and memory use.
+// Each JSON key must be a column of the schema or a name in its Ignore list, and may occur at most
+// once. Values are numbers, strings (parsed as in CSV), true, false, or a list of numbers for a
+// sequence. A null or absent value is treated as missing. Empty lines are ignored, and up to
+// skipBad invalid lines are counted and skipped. Errors start with "name:line:" and name the key.
+// See CSV.Read for encodings and memory use.
 func ReadJSONL(
 	r io.Reader, name string, s *schemas.Schema, skipBad int,
 	each func(line int, row schemas.Row) error,
@@ -83,9 +87,10 @@ func ReadJSONL(
 	return NewParser(CSV{SkipBad: skipBad}).ReadJSON(r, name, s, each)
 }
 
-// ReadText calls each for every line of a file of labelled texts. A line consists of a label, a tab
-// and the text. There is no header and no quoting. The schema must have exactly two columns, the
-// label and a text. Invalid lines, errors and rows are handled as in ReadJSONL.
+// ReadText reads a file of labelled texts, and passes every row to the callback `each`. A line
+// consists of a label, a tab and the text. There is no header and no quoting. The schema must have
+// exactly two columns, the label and a text. Invalid lines, errors and rows are handled as in
+// ReadJSONL.
 func ReadText(
 	r io.Reader, name string, s *schemas.Schema, skipBad int,
 	each func(line int, row schemas.Row) error,

@@ -114,7 +114,8 @@ func (p *Purchases) Rows(s *schemas.Schema, every int) (rows []schemas.Row, cust
 	return rows, customers
 }
 
-// WriteCSV writes rows from Rows as a shop would export them, without the history column.
+// WriteCSV writes the result of [Purchases.Rows] as a shop would export it, without the history
+// column.
 func (p *Purchases) WriteCSV(w io.Writer, rows []schemas.Row) error {
 	b := []byte("customer,order,item\n")
 	for _, row := range rows {

@@ -2,13 +2,14 @@ package schemas
 
 import "slices"
 
-// Join merges s with the argument, which is a table's current schema. This lets a user keep using
-// the original schema file after the table has grown.
+// Join merges s with a table's current schema (`held`). This lets a user keep using the original
+// schema file after the table has grown.
 //
-// The first result is s plus the categories, ranges, keys and columns that the table has gained.
-// The second is the table's schema with the Open and LongTail settings of s. These two settings can
-// be changed safely, because stored values do not depend on them. If the schemas are compatible,
-// the first result is a backward-compatible extension of the second (see Covers).
+// The result `joined` is s plus the categories, ranges, key columns and other columns that the
+// table has gained. The result `older` is the table's schema, but with the `Open` and `LongTail`
+// settings of s. Changing these two settings is safe, because stored values do not depend on them.
+// If the schemas are compatible, `joined` is a backward-compatible extension of `older` (see
+// Covers).
 func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	out, was := *s, *held
 	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
@@ -38,10 +39,9 @@ func (s *Schema) Join(held *Schema) (joined, older *Schema) {
 	return &out, &was
 }
 
-// mayRename reports whether s may have renamed a column of the argument, which is a table's current
-// schema. A rename is suspected if each schema has a column that the other neither lists nor
-// ignores. Merging the schemas could then split one column's data between the old name and the new
-// name.
+// mayRename reports whether s may have renamed a column of a table's current schema (`held`). It
+// suspects a rename if each schema has a column that the other neither lists nor ignores. Merging
+// such schemas could split one column's data between the old name and the new name.
 func (s *Schema) mayRename(held *Schema) bool {
 	beyond := func(s, other *Schema) bool {
 		return slices.ContainsFunc(s.Columns, func(c Column) bool {
@@ -51,9 +51,9 @@ func (s *Schema) mayRename(held *Schema) bool {
 	return beyond(s, held) && beyond(held, s)
 }
 
-// join returns column c of s, extended by the categories, range and key setting of the table's
-// column of the same name. It also copies the Open and LongTail settings to the table's column,
-// which is the second argument.
+// join merges column c of s with the table's existing column of the same name (`old`). It returns
+// c, extended by the categories, range and `Key` setting of `old`. It also copies the `Open` and
+// `LongTail` settings of c to `old`.
 func (s *Schema) join(c Column, old *Column) Column {
 	if c.Kind != old.Kind || c.Hashed != old.Hashed || c.named() != old.named() {
 		return c
@@ -74,9 +74,9 @@ func (s *Schema) join(c Column, old *Column) Column {
 	return c
 }
 
-// wordsBeyond returns the categories of c that are not in the table's column (old). In a growing
-// table, a category does not count as new if it differs from an existing one only in case or
-// whitespace, unless c lists both spellings.
+// wordsBeyond returns the categories of c that the table's existing column (`old`) lacks. If the
+// schema sets `Grow`, a category that differs from an existing one only in case or whitespace is
+// not returned. It is returned, however, if c lists both spellings.
 func (s *Schema) wordsBeyond(c, old *Column) []string {
 	known, listed, folded := old.words(), c.words(), map[string]bool{}
 	for word := range known {

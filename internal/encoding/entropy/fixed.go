@@ -7,8 +7,8 @@ import (
 
 // Width returns the minimum number of bits that holds every value of v in two's complement.
 func Width(v []int32) int {
-	// Bit i of union is set if bits i and i-1 differ in some value. The highest such position is
-	// the sign bit of the widest value.
+	// Bit i of `union` is set if any value has different bits at positions i and i-1. The highest
+	// set bit of `union` is therefore at the position of the widest value's sign bit.
 	var union uint32
 	for ; len(v) >= 4; v = v[4:] {
 		union |= uint32((v[0] ^ v[0]<<1) | (v[1] ^ v[1]<<1) | (v[2] ^ v[2]<<1) | (v[3] ^ v[3]<<1))

@@ -24,8 +24,8 @@ type Accumulator struct {
 	days    *dayReader // nil if the query does not use the time column
 
 	owners []int // indexes of the owner columns in a row
-	// seen holds the distinct customers that each aggregate covers, to enforce MinOwners. Each
-	// aggregate has one element per owner column.
+	// seen tracks the distinct customers whose rows contribute to each aggregate, so that MinOwners
+	// can be enforced. It has one element for each pair of an aggregate and an owner column.
 	seen []ownerSet
 }
 
@@ -127,9 +127,9 @@ func (p *Plan) NewAccumulator(table *schemas.Schema) (*Accumulator, error) {
 	return t, nil
 }
 
-// grouperOf returns the grouper that groups a table's rows by the column of a. The table may list
-// its categories in a different order than the query does, so categories are matched by name, as in
-// training jobs.
+// grouperOf returns a grouper that groups a table's rows by the column a.column. The table and the
+// query may list the column's categories in different orders, so categories are matched by name, as
+// in training jobs.
 func grouperOf(a axis, table *schemas.Schema) grouper {
 	s := grouper{axis: a}
 	s.place, _ = table.Place(a.column.Name)
@@ -276,9 +276,10 @@ func (t *Accumulator) Scalars() []int64 {
 	return t.scalars
 }
 
-// suppressSmall reports whether an aggregate covers at least MinOwners customers and may therefore
-// be sent. If so, it sets the aggregate's node count to 1, so that the sum over all nodes shows how
-// many contributed. Otherwise it clears the aggregate's row count.
+// suppressSmall reports whether an aggregate may be sent, which requires that it covers at least
+// MinOwners customers. If it may not be sent, suppressSmall sets its row count to 0. If it may,
+// suppressSmall sets its node count to 1, so that the sum over all nodes shows how many nodes
+// contributed.
 func (t *Accumulator) suppressSmall(own []int64, aggregate int) (stays bool) {
 	few := func(s ownerSet) bool { return s.n < MinOwners }
 	if own[offsetCount] < MinOwners ||

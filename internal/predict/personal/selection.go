@@ -16,29 +16,30 @@ const (
 	// The scale factor of the residual trees has a normal prior with this mean and standard
 	// deviation.
 	priorStepMean, priorStepStdDev = .5, .5
-	// The scale factor of the residual trees may be selected partly on training rows, which can be
-	// outdated. If the selected factor makes the validation loss worse than the release's by
-	// overruleZScore standard errors, it is selected again on the validation rows only.
+	// The scale factor of the residual trees is selected partly on training rows, which may be
+	// outdated. The factor is rejected if its validation loss is overruleZScore standard errors
+	// above that of the unmodified release. It is then selected again on the validation rows only.
 	overruleZScore = 2
 	// With few validation rows, the best weight for the local trees is uncertain, so it is reduced.
 	// It is multiplied by n/(n+halfWeightRows), where n is the effective number of validation rows.
 	halfWeightRows = 100
-	// Reducing the weight of the local trees raises the validation loss. With at least minTestRows
-	// effective validation rows, that rise is limited to shrinkageZScore standard errors. This
-	// corresponds to three standard errors of the weight itself.
+	// These constants limit how far the weight of the local trees is reduced. The reduction may
+	// raise the validation loss by at most shrinkageZScore standard errors, which corresponds to
+	// three standard errors of the weight. The limit applies only if there are at least minTestRows
+	// effective validation rows.
 	minTestRows, shrinkageZScore = 20, 1.5
 )
 
-// heldOut holds the candidate predictions for one row that was not used for training. There is one
-// for each scale factor of the residual trees, and one for each number of local trees. Each is a
-// predicted number or the probability of the true class.
+// heldOut holds the candidate predictions for one row that was not used for training. It has one
+// prediction for each scale factor of the residual trees, and one for each number of local trees. A
+// prediction is a number for regression, or the probability of the true class for classification.
 type heldOut struct {
 	y        float32
 	residual [steps]float32
 	local    [5]float32 // one prediction for each number of trees in localTreeCounts
 }
 
-// scoreSteps records the row's prediction for each candidate scale factor (step) of the residual
+// scoreSteps stores one prediction of the row for each candidate scale factor of the residual
 // trees. z is a scratch buffer.
 func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
 	for i := range a.residual {
@@ -84,9 +85,9 @@ func (s *stepLosses) add(l label, a *heldOut) {
 	}
 }
 
-// addOutOfFold adds the losses of the rows that the booster excluded from training, for
-// cross-validation. The last argument holds the release's raw outputs, from which the booster
-// started.
+// addOutOfFold adds the losses of the rows that cross-validation excluded from the training of
+// booster b. `shared` holds the raw outputs of the federated model, which were the booster's
+// starting point.
 func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
 	k := b.label.Margins
 	trees, z := make([]float32, k), make([]float32, k)
@@ -117,9 +118,9 @@ func (s *stepLosses) mapStep(l label) int {
 	})
 }
 
-// selectBlend selects the scale factor of the residual trees, and the number and weight of the
-// local trees, on the given validation rows. outOfFold holds the cross-validated losses of the
-// training rows, which also count towards the scale factor.
+// selectBlend uses the given validation rows to select three settings: the scale factor of the
+// residual trees, the number of local trees, and their weight. The scale factor also depends on
+// outOfFold, which holds the cross-validated losses of the training rows.
 func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	var newest stepLosses
 	y := make([]float32, len(rows))
@@ -132,8 +133,9 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	stepped := func(step int) blendPrediction {
 		return func(a *heldOut) float32 { return a.residual[step] }
 	}
-	// If the selected scale factor is clearly worse on the validation rows than no residual trees
-	// at all, the training rows are outdated. Select it again on the validation rows only.
+	// The residual trees may clearly increase the validation loss at the selected scale factor.
+	// That means that the training rows are outdated, so select the factor again on the validation
+	// rows only.
 	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) {
 		step = argmin(steps, func(i int) float64 { return newest.sums[i] })
 	}
@@ -144,8 +146,8 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	return b
 }
 
-// A blendPrediction returns the prediction for a held-out row under one candidate choice of scale
-// factor, local trees and weight.
+// A blendPrediction predicts a held-out row with one candidate blend. A blend consists of a scale
+// factor for the residual trees, and a number and weight of local trees.
 type blendPrediction func(*heldOut) float32
 
 // selectLocalWeight selects the number of local trees and their weight.
@@ -179,8 +181,8 @@ func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {
 	return sum
 }
 
-// isWorse compares two candidate ways of predicting the rows. It reports whether the loss of the
-// first exceeds the loss of the second by zScore standard errors.
+// isWorse reports whether the predictor `one` is significantly worse on the rows than the predictor
+// `than`. Its mean loss must be higher by more than zScore standard errors.
 func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float64) bool {
 	var rise eval.Sample
 	for i := range rows {

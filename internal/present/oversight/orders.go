@@ -27,7 +27,8 @@ type Order struct {
 	Unchecked []string `json:"unchecked,omitempty"`
 }
 
-// Outstanding is a node that has not confirmed an order as done.
+// Outstanding describes a node that has not yet confirmed that it carried out an erasure or recall
+// order.
 type Outstanding struct {
 	Node    string `json:"node"`
 	Outcome string `json:"outcome,omitempty"` // the node's last response, if any
@@ -37,8 +38,8 @@ type Outstanding struct {
 	Gaps string `json:"gaps,omitempty"`
 }
 
-// OrderOf converts an order's state in the audit log to an Order. departed reports whether a node
-// is no longer a member.
+// OrderOf converts the state of an erasure or recall order in the audit log to an Order. The
+// callback `departed` reports whether a node is no longer a member of the federation.
 func OrderOf(s audit.OrderState, departed func(node string) bool) Order {
 	r := s.Order
 	o := Order{Number: r.Number, Record: s.Leaf, Time: time.UnixMilli(r.TimeMS).UTC(), By: r.By,

@@ -88,8 +88,9 @@ func (p *Plan) hint(ctx context.Context, name string) (string, error) {
 	case p.planFor(name) != p:
 		return "an n-gram model knows only the words in its training data; provide more texts with " +
 			"--public (labels are not needed)", nil
-	// With a recorded teacher, only student variants are built. The usual hint suggests skipping
-	// the student, which would leave nothing, so give different advice.
+	// When distilling from a teacher's recorded predictions, students are the only variants. The
+	// usual hint, which suggests skipping the student, would leave no variant, so give different
+	// advice.
 	case p.recorded != nil:
 		return "record the teacher's predictions for more rows, or try a larger --student or more " +
 			"--student-epochs", nil

@@ -79,8 +79,8 @@ func (r *Result) Title() string {
 
 func (r *Result) metricTitle() string { return r.task.Figures()[0].Title }
 
-// SharedNote reports the metrics of the federated models without personalisation. It returns "" if
-// no node would serve a personal model.
+// SharedNote returns a note with the metrics that the federated models reach without
+// personalisation. It returns "" if no node would serve a personal model.
 func (r *Result) SharedNote() string {
 	var each []string
 	for _, m := range r.Models {
@@ -95,8 +95,8 @@ func (r *Result) SharedNote() string {
 		strings.Join(each, ", ")
 }
 
-// Warnings returns the notes from training, such as training that ended too soon, and the models
-// that could not be trained.
+// Warnings returns the notes from training, for example that training ended too soon. It adds a
+// warning for each model that could not be trained.
 func (r *Result) Warnings() (all []string) {
 	for _, m := range r.Models {
 		for _, note := range m.Notes {

@@ -9,10 +9,10 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// withCodes handles category columns that the graph expects as numeric codes instead of indices. It
-// adds layers that convert each index in the input to its code, and returns their output. Embedding
-// layers bypass the conversion and read the input directly, so the added layers remain in the
-// network only if the graph does arithmetic with a code.
+// withCodes adds layers that convert category indices to numeric codes, for columns in which the
+// graph expects codes. It returns the output of these layers. Embedding layers bypass the
+// conversion and read the indices directly. The added layers therefore stay in the network only if
+// the graph does arithmetic with a code.
 func (b *builder) withCodes(v value) (value, error) {
 	var columns []*Column
 	var sources []int32
@@ -26,9 +26,9 @@ func (b *builder) withCodes(v value) (value, error) {
 	if columns == nil {
 		return v, nil
 	}
-	// To look up a category's numeric code, one-hot encode its index, multiply by the list of codes
-	// and sum the result. An embedding table would be simpler, but int8 quantisation and pruning
-	// would change the codes.
+	// Convert each category's index to its numeric code: one-hot encode the index, and take the dot
+	// product with the list of codes. An embedding table would be simpler, but int8 quantisation
+	// and pruning would alter the codes stored in it.
 	f := &formula{builder: b}
 	if err := chargeBudget(&b.indexBudget, 8, len(columns), limit); err != nil {
 		return value{}, err
@@ -77,13 +77,12 @@ func codeStatistics(columns []*Column) (all []schemas.Spread) {
 	return all
 }
 
-// An origin describes how a value derives from one input of the network: the value is factor·x +
-// shift. The index field selects the input. x is the input's category code if the coded field is
-// true, and the input itself otherwise.
+// An origin describes a value that equals factor·x + shift, where x is the network's input number
+// `index`. If `coded` is true, x is instead the numeric code of that input's category.
 type origin struct {
 	index         int
 	coded         bool
-	factor, shift float64 // Both are always whole numbers, although they are stored as floats.
+	factor, shift float64 // always whole numbers, although stored as floats
 }
 
 func (o origin) isInput() bool { return !o.coded && o.factor == 1 && o.shift == 0 }
@@ -122,8 +121,9 @@ func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 	return o, false
 }
 
-// source returns the layer and channel from which l copies the given channel. It returns nil if l
-// does more than rearrange channels. The returned channel is -1 if every element keeps its index.
+// source traces an output channel of layer l back to the input layer and channel that it was copied
+// from. The returned layer is nil if l does more than rearrange channels. The returned channel is
+// -1 if l leaves every element at the same index.
 func (l *layer) source(channel int) (*layer, int) {
 	switch l.Kind {
 	case "flatten":
@@ -167,7 +167,8 @@ func (b *builder) embeddingRows(o origin, n int) ([]int, error) {
 		return nil, unsupported("using a column that is not an id or category as an embedding index")
 	}
 	count := max(c.Largest+1, len(c.Categories))
-	// The column's largest id is unknown, so include every id that selects a row of the table.
+	// The column's largest id is unknown, so include every id that maps to a row of the embedding
+	// table.
 	if c.IDs && c.Largest == 0 {
 		if o.factor < 1 || math.Abs(o.shift) > maxExact {
 			return nil, unsupported("scaling ids by a factor below 1, or adding a very large offset to " +

@@ -81,8 +81,8 @@ func (n *norm) init(params []float32, _ *rand.Rand) {
 	}
 }
 
-// scratch returns the space needed to save the normalised values, and the inverse standard
-// deviation of every group that is normalised.
+// scratch returns the number of values that the layer saves for the backward pass. It saves the
+// normalised values and each group's inverse standard deviation.
 func (n *norm) scratch(batch int) int {
 	return batch * (flat.NumElements(n.shape) + n.outer*n.groups)
 }
@@ -107,8 +107,8 @@ func (n *norm) forward(p *pass) {
 	}
 }
 
-// normalise standardises each group of x to mean 0 and standard deviation 1, and writes the result
-// to the hat argument. It writes 1/σ of each group to the inverse argument.
+// normalise standardises each group of channels in x to mean 0 and standard deviation 1, and writes
+// the result to `hat`. It writes each group's inverse standard deviation to `inverse`.
 func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	c, perGroup := n.channels, float32(n.positions*n.channels/n.groups)
 	shift, squares := sums[:c], tiles[n.width:][:n.width]
@@ -136,8 +136,8 @@ func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	}
 }
 
-// reduceGroups replaces each channel's value in v with the sum over the channel's group. If the
-// callback is not nil, it is applied to each sum first.
+// reduceGroups replaces each channel's value in v with the sum of all values in the channel's
+// group. If the callback `of` is not nil, its result for that sum is stored instead.
 func (n *norm) reduceGroups(v []float32, of func(group int, sum float32) float32) {
 	size := n.channels / n.groups
 	for g := range n.groups {
@@ -165,9 +165,9 @@ func (n *norm) scaleAndShift(out, hat, params, tiles []float32) {
 	}
 }
 
-// backward follows Ioffe and Szegedy 2015, §3, but takes means over a group rather than a batch. If
-// h holds the normalised values, d the output gradient times the gain, and σ the standard
-// deviation, then dx = (d - mean(d) - h·mean(d·h)) / σ.
+// backward computes the gradients as in Ioffe and Szegedy 2015, §3, but takes means over a group of
+// channels rather than a batch. The input gradient is (d - mean(d) - h·mean(d·h)) / σ. Here h is
+// the normalised values, d is the output gradient times the gain, and σ is the standard deviation.
 func (n *norm) backward(p *pass) {
 	c, size := n.channels, n.groupSize()
 	products := p.work[3*n.width:][:size]
@@ -191,8 +191,8 @@ func (n *norm) backward(p *pass) {
 }
 
 // backwardInput computes the input gradient for one separately normalised part of an example. The
-// sums argument holds two sets of per-channel sums: first of the output gradient times the
-// normalised values, and then of the output gradient alone.
+// first half of `sums` holds each channel's sum of output gradient × normalised value. The second
+// half holds each channel's sum of the output gradient.
 func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 	c, size, perGroup := n.channels, n.groupSize(), float32(n.positions*n.channels/n.groups)
 	fromDout, fromHat, constant := p.work[:n.width], p.work[n.width:][:n.width],

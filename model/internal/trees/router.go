@@ -1,12 +1,12 @@
 package trees
 
-// router moves rows one level down a tree without branching. It stores one direction bit for each
-// tree node in the level and each bin. Its arrays are sized so that the compiler can omit bounds
-// checks.
+// router moves rows one level down a decision tree without branch instructions. For each tree node
+// in the level and each histogram bin, one bit says whether rows go left or right. The array sizes
+// let the compiler omit bounds checks.
 type router struct {
 	input [256]uint16
-	// Bit bin%64 of right[bin/64][n] is set if rows in that bin go to the right child of the
-	// level's tree node n.
+	// right holds one bit for each bin and each tree node n of the level. The bit is set if rows in
+	// that bin go to n's right child. It is bit bin%64 of right[bin/64][n].
 	right [32][256]uint64
 }
 

@@ -12,16 +12,16 @@ const (
 	maxDigit  = 1 << 23
 )
 
-// errTooLarge reports that a sum overflows the vector. With a node's limit of 2^20 rows, this
-// happens only if the residuals average 8 standard deviations.
+// errTooLarge reports that a gradient sum is too large for the update vector. A node uses at most
+// 2^20 rows, so this happens on a node only if the mean residual reaches 8 standard deviations.
 var errTooLarge = errors.New("the sum of the examples' gradients overflows the update; use at " +
 	"most 8 million examples on one node or in one pooled data set")
 
 // Len returns the length of the vectors that Contribute returns.
 func (e *Ensemble) Len() int { return 2 * (e.histogramsOffset() + 2*e.allCells) }
 
-// digits builds an update vector. It stores each sum in two elements, as low + high·2^16, because a
-// sum can be too large for one element.
+// digits builds an update vector from gradient and Hessian sums. A sum can be too large for one
+// element, so it is split into two elements: sum = low + high·2^16.
 type digits struct {
 	low, high []int32
 	overflow  bool
@@ -42,14 +42,15 @@ type gradSums struct{ g, h float64 }
 
 func (a gradSums) plus(b gradSums) gradSums { return gradSums{a.g + b.g, a.h + b.h} }
 
-// summedVector is the sum of the vectors of all nodes in one step.
+// summedVector is the element-wise sum of the update vectors that the nodes sent in one training
+// step.
 type summedVector []int64
 
 func (t summedVector) at(i int) float64 { return float64(t[len(t)/2+i]<<digitBits + t[i]) }
 
-// read fills its first argument with the gradient and Hessian sums that start at the given index.
-// It divides the gradients by g and the Hessians by h. Negative Hessians, which only a Byzantine
-// node can cause, are clamped to 0.
+// read fills `to` with the gradient and Hessian sums that start at index `from` of the vector. It
+// divides the gradients by g and the Hessians by h. Negative Hessians, which only a Byzantine node
+// can cause, are clamped to 0.
 func (t summedVector) read(to []gradSums, from int, g, h float64) []gradSums {
 	for i := range to {
 		to[i] = gradSums{t.at(from+2*i) / g, max(t.at(from+2*i+1), 0) / h}

@@ -31,8 +31,8 @@ import (
 type Cache struct {
 	dir string
 	box *seal.Box
-	// resumable is the directory for unfinished transfers and for large schemas and model headers.
-	// It is the zero value if these are not saved to disk.
+	// resumable is the directory that holds unfinished transfers, large schemas and large model
+	// headers. It is the zero value if the cache does not save these to disk.
 	resumable partial.Dir
 }
 
@@ -53,8 +53,8 @@ const (
 	maskedTransfers = "masked"
 )
 
-// Transfers returns the directory for the unfinished downloads and uploads that serve one purpose,
-// such as fetching a release. The owner argument is the name of that purpose.
+// Transfers returns a directory for unfinished downloads and uploads. Each activity, such as
+// fetching a release, has its own directory, which `owner` names.
 func (c *Cache) Transfers(owner string) partial.Dir {
 	return c.resumable.Sub("transfers").Sub(owner)
 }
@@ -80,8 +80,8 @@ const (
 	baseFile       = "base"
 )
 
-// kept returns a directory of a job's cached blobs. The part argument is keptTraining for the blobs
-// of training tasks, or keptCandidates for those of evaluation tasks.
+// kept returns one of the two directories that cache a job's blobs. Pass keptTraining as `part` for
+// the blobs of training tasks, or keptCandidates for the blobs of evaluation tasks.
 func (c *Cache) kept(job, part string) partial.Dir {
 	return partial.In(filepath.Join(c.keptDir(), jobDir(job), part), c.box)
 }

@@ -24,9 +24,10 @@ type Eraser struct {
 	Now    func() time.Time // the node's clock
 	Busy   func() bool      // reports whether the node is working on a round
 	// DropState destroys the data on disk that the node has computed from its rows. The node stores
-	// no more such data until resume is called.
+	// no more such data until the returned function is called.
 	DropState func() (resume func(), err error)
-	// DropPersonal is like DropState, but for personal models. It may be nil.
+	// DropPersonal destroys the node's personal models. The node stores no new ones until the
+	// returned function is called. DropPersonal may be nil.
 	DropPersonal func() (resume func(), err error)
 	// TrainerData is true if the node's external trainer may have its own copy of data outside the
 	// node's tables. An erasure cannot delete such data.
@@ -35,8 +36,8 @@ type Eraser struct {
 	delays atomic.Int32
 
 	mu sync.Mutex // mu is locked while rows are being deleted. It also guards swept.
-	// swept is when Sweep last started, or zero if it has not run yet. It is used to measure the
-	// node's uptime between calls.
+	// swept is the time at which the last call to Sweep started, or zero before the first call.
+	// Sweep uses it to measure the node's uptime since that call.
 	swept time.Time
 }
 
@@ -45,8 +46,8 @@ func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
 	return r.show(r.Tables.FindOwner(ctx, id, true))
 }
 
-// show completes the result of searching the tables for a customer (found). It adds the data that
-// the node keeps outside its tables, such as cached predictions.
+// show adds to `found`, the result of searching the node's tables for a customer. It adds the data
+// that the node keeps outside its tables, such as cached predictions.
 func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 	if err != nil {
 		return nil, err
@@ -83,7 +84,8 @@ func (r *Eraser) Ownerless(ctx context.Context, destroy bool) (*store.Owned, err
 	return r.erase(ctx, found, "erased the rows that belong to no customer")
 }
 
-// erase destroys the rows in found, and logs message on success. r.mu must be held.
+// erase destroys the rows that `found` lists, and logs the given message on success. r.mu must be
+// held.
 func (r *Eraser) erase(
 	ctx context.Context, found *store.Owned, message string,
 ) (*store.Owned, error) {
@@ -120,10 +122,9 @@ func (r *Eraser) erase(
 	return found, nil
 }
 
-// Suspend hides the rows of the customers in ids while their erasure orders are pending. Rows that
-// were hidden for other customers become visible again, unless keep is true. The fresh argument
-// lists the customers whose orders have just arrived; Suspend also deletes their cached
-// predictions.
+// Suspend hides the rows of the customers in `ids` while their erasure orders are pending. Unless
+// `keep` is true, the hidden rows of all other customers become visible again. Suspend also deletes
+// the cached predictions of the customers in `fresh`, whose orders have just arrived.
 func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,9 +133,9 @@ func (r *Eraser) Suspend(ctx context.Context, ids, fresh []string, keep bool) er
 		suspend = r.Tables.SuspendAlso
 	}
 	var failed error
-	// Personal models may have been trained on the rows that are being hidden, so destroy them. Do
-	// this for old erasure orders too, because the node may have crashed just after an order
-	// arrived.
+	// Destroy the personal models, because they may have been trained on the rows that are being
+	// hidden. Do this even if no erasure order is new: the node may have crashed after an order
+	// arrived but before it destroyed the models.
 	if len(ids)+len(fresh) > 0 {
 		var resume func()
 		resume, failed = r.dropPersonal()
@@ -161,9 +162,9 @@ func (r *Eraser) dropPersonal() (resume func(), err error) {
 	return r.DropPersonal()
 }
 
-// change runs the do callback, which modifies the tables, while the node continues to serve
-// predictions. If the erased argument is not nil, it identifies a row owner whose cached
-// predictions are deleted too.
+// change calls `do`, which modifies the tables, while the node continues to serve predictions. If
+// `erased` is not nil, change also deletes the cached predictions of the customer that it
+// identifies.
 func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	if r.Server == nil {
 		return do()
@@ -171,8 +172,8 @@ func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	return r.Server.Forget(erased, do)
 }
 
-// Sweep hides or destroys the rows whose retention period has passed. It sets how.Ran to the node's
-// uptime since the previous call.
+// Sweep hides or destroys the rows whose retention period has passed. It ignores the caller's value
+// of `how.Ran`, and uses the node's uptime since the previous call instead.
 func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -191,8 +192,8 @@ func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry
 	return all, err
 }
 
-// logExpiries logs the tables in which rows were destroyed, and those that have started to hide
-// expired rows.
+// logExpiries logs each table in which expired rows were destroyed. It also logs each table that
+// now hides expired rows but did not hide any before.
 func (r *Eraser) logExpiries(before, now []store.Expiry) {
 	wasHidden := map[string]bool{}
 	for _, e := range before {

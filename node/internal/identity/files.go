@@ -9,8 +9,8 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// readReplaceable reads a file whose loss does not weaken security. If all copies are damaged, it
-// removes them and records a repair. The then argument describes the repair.
+// readReplaceable reads a file whose loss does not weaken security. If all copies of the file are
+// damaged, it removes them and records a repair with the description `then`.
 func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bool, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {
@@ -23,9 +23,9 @@ func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bo
 	return plain, found, nil
 }
 
-// readTrustFile reads a file that determines which coordinators the node trusts. If all copies are
-// damaged, it reports this in lost rather than in err. It leaves the damaged copies in place, so
-// that the node detects the loss again at its next start.
+// readTrustFile reads a file that determines which coordinators the node trusts. If all copies of
+// the file are damaged, it returns that error in the result `lost` rather than in err. It leaves
+// the damaged copies in place, so that the node detects the loss again at its next start.
 func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {

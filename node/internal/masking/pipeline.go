@@ -25,8 +25,8 @@ const setupTTL = 10 * time.Minute
 // either hands them to the next round's session or erases them.
 type nextSetup struct {
 	key *choirv1.RoundKey // the future attempt that the keys are for
-	// work is the result of jobspec.PreparedKeysDigest for that attempt. The node signs it together
-	// with its keys.
+	// work is a digest that identifies the future attempt (see jobspec.PreparedKeysDigest). The
+	// node signs the digest together with its public keys.
 	work [32]byte
 	end  context.CancelFunc
 	// ready passes the result of the key exchange to the session that uses it. It is unbuffered, so
@@ -47,8 +47,8 @@ type nextSetup struct {
 type groupState struct {
 	node    *secagg.Node
 	sharers secagg.Set
-	// set is the fixed set of nodes with which this node's evaluation is to be summed, as chosen by
-	// the coordinators. 0 means that there is no such set.
+	// set is the fixed set of nodes whose evaluations are summed with this node's evaluation. The
+	// coordinators choose it. It is 0 if the node is in no fixed set.
 	set secagg.Set
 }
 
@@ -74,9 +74,9 @@ func (all *Sessions) prepareNext(w *Work) {
 	all.spawnSetup(a, func(ctx context.Context) error { return all.runSetup(ctx, a, t.Key, c) })
 }
 
-// startSetup registers a as the key exchange for its job's next round, and cancels any earlier
-// exchange for that job. It returns a function that performs the exchange, which the caller must
-// run in a new goroutine.
+// startSetup registers the key exchange `a` for a job's next round, and cancels any earlier
+// exchange for that job. It returns a function that performs the exchange. The caller must run that
+// function in a new goroutine.
 func (all *Sessions) startSetup(
 	ctx context.Context, a *nextSetup, steps func(context.Context) error,
 ) func() {
@@ -95,10 +95,12 @@ func (all *Sessions) startSetup(
 }
 
 // isStable reports whether it is worth exchanging keys for the job's next round in advance. In that
-// exchange, the node announces its weight and whether it sends an evaluation. If either has changed
-// when the round starts, the node misses the round. After such a miss, isStable returns false until
-// both values are the same in two consecutive rounds. A node whose rows change constantly therefore
-// misses one round rather than every second round.
+// exchange, the node announces its update's weight and whether it will send an evaluation. If the
+// announcement is outdated when the round starts, the node misses the round.
+//
+// After such a miss, isStable returns false until the announcement is the same in two consecutive
+// rounds. A node whose rows change constantly therefore misses only one round, rather than every
+// second round.
 func (all *Sessions) isStable(w *Work) (steady bool) {
 	all.locked(func() {
 		job, now := w.Task.Key.Job, announcement{w.Weight, w.Evaluated}
@@ -139,8 +141,8 @@ func (all *Sessions) drop(a *nextSetup) {
 func (all *Sessions) runSetup(
 	ctx context.Context, a *nextSetup, during *choirv1.RoundKey, c secagg.Config,
 ) error {
-	// This timer cancels the key exchange if it stays unused. It is effectively disabled until the
-	// coordinators first respond, because the current round may take hours.
+	// This timer cancels the key exchange if no task uses it in time. The real timeout starts only
+	// when the coordinators first respond, because the current round may take hours.
 	expiry := time.AfterFunc(math.MaxInt64, func() { all.drop(a) })
 	defer expiry.Stop()
 	step := choirv1.Step_STEP_KEYS
@@ -160,8 +162,8 @@ func (all *Sessions) runSetup(
 		}
 		return reply, nil
 	})
-	// A secagg.Fault means that a peer violated the protocol. The node can decline the next round
-	// right away, because peers' shares arrive only after that round has started.
+	// A secagg.Fault means that a peer violated the protocol, so decline the next round. That round
+	// has already started, because the peers' secret shares arrive only after its start.
 	if _, isFault := errors.AsType[*secagg.Fault](err); isFault {
 		all.report(a.key, err)
 		return errReported
@@ -178,15 +180,15 @@ func (all *Sessions) runSetup(
 	}
 }
 
-// Claim checks whether the node has already exchanged keys for a task, during the job's previous
-// round. Call it for each task before working on the task.
+// Claim checks whether the node has exchanged keys for task t in advance, during the job's previous
+// round. Call it before working on any task.
 //
-// If the task uses that key exchange, Claim reserves the exchange for the session that Begin starts
-// next. It also clears t.Grouped, which would otherwise mean that the node may only resend a stored
-// payload. If the job's prepared exchange does not match the task, Claim erases its secrets.
+// If the prepared key exchange matches the task, Claim reserves it for the next call to Begin.
+// Claim also clears t.Grouped, because that flag would allow the node only to resend a stored
+// payload. If the exchange does not match the task, Claim erases the exchange's secrets.
 //
 // Call the returned function after working on the task. It erases the secrets of a reserved
-// exchange if no session was started.
+// exchange that no session has used.
 func (all *Sessions) Claim(t *choirv1.Task) (release func()) {
 	var a *nextSetup
 	all.locked(func() {

@@ -21,8 +21,8 @@ import (
 // drift; see package review.
 type reviewer struct {
 	own review.NodeReview
-	// unit holds the column statistics of the first model that is evaluated. The losses of all
-	// models are expressed in the unit that these statistics define.
+	// unit holds the column statistics of the first model that is evaluated. All models' losses are
+	// scaled with these statistics, so that the losses are comparable.
 	unit *schemas.Statistics
 	// evalLosses holds each model's loss on each validation row in the task's evaluation window.
 	// The losses are kept only if the task compares the models with the one that is currently
@@ -91,8 +91,8 @@ func (w *Trainer) review(
 		r.evalLosses = append(r.evalLosses, kept)
 		return e, nil
 	}
-	// The current model is the served one. Compare each earlier model with it row by row, which is
-	// valid because all models were given the same rows in the same order.
+	// The model that was just evaluated is the served model. Compare its loss on each row with that
+	// of every model evaluated before it. All models were given the same rows in the same order.
 	for _, losses := range r.evalLosses {
 		r.own.Gains = append(r.own.Gains, eval.Compare(kept, losses))
 	}
@@ -100,8 +100,9 @@ func (w *Trainer) review(
 	return e, nil
 }
 
-// finishReview completes the node's concept drift statistics by adding counts of rows and of values
-// that do not fit the job. It returns the statistics as the integers to send in the update.
+// finishReview completes the node's concept drift statistics. It adds the row counts, and the
+// number of values in each column that do not fit the job's schema or column statistics. It returns
+// the result as the integers to send in the update.
 func (w *Trainer) finishReview(ctx context.Context, s *ParsedJob, r *reviewer) ([]int64, error) {
 	ages, err := w.rows.Ages()
 	if err != nil {

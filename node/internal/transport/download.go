@@ -31,9 +31,9 @@ const (
 	// FetchTimeout is how long a download may make no progress at any coordinator before it fails.
 	FetchTimeout = 5 * time.Minute
 	maxBlob      = min(2<<30, math.MaxInt)
-	// maxPrealloc limits the buffer that is allocated at the start of a download. The blob size
-	// that the coordinator declares may be false, so the full size is allocated only after this
-	// many bytes have arrived.
+	// maxPrealloc limits the buffer that is allocated at the start of a download, because the
+	// coordinator may declare a false blob size. The declared size is allocated only after
+	// maxPrealloc bytes have arrived.
 	maxPrealloc = 8 << 20
 )
 
@@ -41,10 +41,10 @@ const (
 type Download struct {
 	ID []byte
 	// Base, if set, is the id of an earlier blob. The download then consists of the diffs that turn
-	// that blob into blob ID.
+	// the earlier blob into the requested one.
 	Base []byte
-	// Tail holds what the caller expects the blob's last bytes to be. These bytes are not
-	// downloaded unless the blob's digest shows that they are wrong.
+	// Tail holds the bytes with which the caller expects the blob to end. The download appends them
+	// instead of fetching them. It fetches them only if the result has the wrong digest.
 	Tail []byte
 	Disk partial.Dir
 	// Progress, if not nil, is called with the bytes received so far and the total.
@@ -122,8 +122,8 @@ func (d *Download) resume(ctx context.Context, w *watchdog) error {
 		return err
 	}
 	d.restart()
-	// The download resumed from earlier data and did not produce the requested blob. That data may
-	// have been wrong, so download the whole blob from the same coordinator.
+	// The result is not the requested blob. If the download resumed from earlier data, that data
+	// may have been wrong, so download the whole blob again from the same coordinator.
 	if resumed {
 		return d.resume(ctx, w)
 	}
@@ -175,9 +175,9 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	return nil
 }
 
-// addTail tries to complete the blob without downloading its last bytes, by taking the given number
-// of bytes from the end of d.Tail. It keeps the result only if its digest matches d.ID, and reports
-// whether it does.
+// addTail tries to complete the blob without downloading the rest of it. It appends the given
+// number of bytes from the end of d.Tail. If the result matches the digest d.ID, addTail keeps it
+// and returns true.
 func (d *Download) addTail(bytes int) bool {
 	whole := append(d.body, d.Tail[len(d.Tail)-bytes:]...)
 	d.Tail = nil

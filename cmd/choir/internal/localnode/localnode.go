@@ -47,8 +47,8 @@ type Flag struct {
 	Config string `help:"The node's configuration file. Default: the one saved in the context." placeholder:"FILE" env:"CHOIR_NODE"`
 	Node   string `help:"In a choir up directory: the shop whose node to use. Default: the first shop." placeholder:"NAME"`
 
-	// defaulted is true if no flag selected a shop, so ChooseNode set Node to the first of several
-	// shops.
+	// defaulted is true if there are several shops and no flag selected one, so ChooseNode picked
+	// the first shop.
 	defaulted bool
 }
 

@@ -25,8 +25,9 @@ func PrintBudget(w io.Writer, s *node.Spent) {
 	PrintLedgerState(w, s.Standing)
 }
 
-// PrintLedgerState prints how restores and retirement restrict the node's participation in private
-// jobs, and how to lift each restriction.
+// PrintLedgerState prints the restrictions on a node's participation in private jobs, and how to
+// lift them. They arise when the node is restored from a backup or transfers its privacy ledger to
+// a successor.
 func PrintLedgerState(w io.Writer, s *node.Standing) {
 	if s == nil {
 		return
@@ -41,8 +42,8 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 	}
 	for _, h := range s.Holds {
 		if h.Claim == audit.BasisUnspent {
-			// The restored rows come from a node that has spent no privacy budget. Do not print
-			// this restriction, because it ends within seconds once this node runs.
+			// The rows were restored from a node that has spent no privacy budget. The restriction
+			// on these rows ends within seconds after this node starts, so do not print it.
 			continue
 		}
 		if h.Lost {

@@ -58,7 +58,7 @@ func openImage(dir fs.FS, name string) (*imagefile.File, error) {
 	if err != nil {
 		return nil, withoutPath(err)
 	}
-	if !info.Mode().IsRegular() { // opening a named pipe would block
+	if !info.Mode().IsRegular() { // opening a special file, such as a named pipe, could block
 		return nil, errors.New("not a regular file")
 	}
 	file, err := dir.Open(name)

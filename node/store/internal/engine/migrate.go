@@ -63,8 +63,8 @@ func oldRowPlace(id string, n int) []byte {
 }
 
 // checkOld validates a store in the previous file format (layout 2) before the migration writes
-// anything. It rejects any store that the older versions of choir would also reject. The missing
-// argument is the error from openKeyFile if the key file does not exist, and nil otherwise.
+// anything. It rejects any store that older versions of choir would also reject. If the key file
+// does not exist, `missing` is the error from openKeyFile; otherwise it is nil.
 func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	if err := checkBuckets(btx, oldBuckets); err != nil {
 		return err
@@ -221,9 +221,10 @@ type importMigration struct {
 	db   *DB
 	done int // number of rows moved so far
 
-	// keys caches the feedback keys of consecutive rows, starting at row keysStart+1.
+	// keys caches the keys that link feedback rows to their predictions. It covers consecutive
+	// rows, starting at row keysStart+1.
 	keys      []FeedbackKey
-	keysStart int // number of rows before the first row covered by keys
+	keysStart int // number of rows that precede those cached in `keys`
 }
 
 // moveBytes is the approximate size of the rows that a migration converts in one bbolt transaction.
@@ -231,8 +232,8 @@ type importMigration struct {
 const moveBytes = 1 << 20
 
 // step migrates the next batch of rows in one bbolt transaction. The rows keep their order, split
-// and import id. Each row gets the time of its import as its arrival time. For the feedback import,
-// that is the time of the newest row.
+// and import id. Each row's arrival time is set to the time of its import. The import that holds
+// feedback on predictions has the time of its newest row.
 func (m *importMigration) step() error {
 	tx, err := m.db.Edit(context.Background())
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 // Part names a split: one of the disjoint sets into which a node's rows are divided.
 type Part string
 
-// The splits. Train is used for training, Validation for evaluating models during rounds, and Held
-// is a test split for the node owner.
+// These are the three splits. `Train` rows are used for training, and `Validation` rows for
+// evaluating models during rounds. `Held` rows are test rows for the node's owner.
 const (
 	Train      Part = "train"
 	Validation Part = "validation"
@@ -85,8 +85,8 @@ func CheckPart(p Part) error {
 	return fmt.Errorf("unknown split %q; expected train, validation or held", p)
 }
 
-// PartOfRow returns the split of row n of a file, counting from 1. The result depends only on the
-// percentages s, on n and on the file's digest, not on the row's values. A file is therefore always
+// PartOfRow returns the split to which row n of a file belongs. Rows are numbered from 1. The
+// result depends only on n, the file's digest and the split percentages (s), so a file is always
 // split in the same way.
 func PartOfRow(s Shares, digest string, n int) Part {
 	// This function runs for every row, so the buffer has a fixed capacity that lets it stay on the

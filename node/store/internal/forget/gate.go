@@ -36,12 +36,12 @@ func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 	return m
 }
 
-// Idle reports whether no row can match, because there are no active tombstones or no owner
-// columns.
+// Idle reports whether the Matcher can never match a row, because there are no active tombstones or
+// the schema has no owner column.
 func (m *Matcher) Idle() bool { return len(m.sets) == 0 }
 
-// of iterates over the tombstones of a row's owners. It skips tombstones in the state Lifted, which
-// no longer block any rows.
+// of returns an iterator over the tombstones of a row's owners. It skips tombstones that have been
+// lifted, because they no longer block any rows.
 func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
 		for _, set := range m.sets {
@@ -56,8 +56,8 @@ func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 
 // Erased reports whether a stored row must be destroyed because its owner was erased. This is true
 // if the row arrived before the erasure, or if the owner's tombstone would block the row from being
-// imported. Stored rows do not record whether their timestamp had a time zone, so Erased assumes
-// that it had none.
+// imported. A stored row does not record whether its timestamp had a time zone, so Erased assumes a
+// timestamp without one.
 func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	for t := range m.of(row) {
 		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {

@@ -23,8 +23,8 @@ type Table struct {
 	*engineDB
 	policy    *Policy
 	rowCounts rowCounts
-	// refusal records the most recent rejection of a file. It is kept in memory, so that it is
-	// reported even if the import log could not be saved.
+	// refusal records the most recent file that an import rejected. It is kept in memory, so that
+	// the rejection can be reported even if the import log could not be saved.
 	refusal atomic.Pointer[importlog.Refusal]
 }
 

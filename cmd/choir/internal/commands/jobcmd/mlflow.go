@@ -37,13 +37,13 @@ func (t *tracker) reportStatus(s *choirv1.JobStatus) {
 		t.run = t.server.Start(s.Name, t.root+" "+s.Name, t.stderr)
 	}
 	if plan := newPlanView(s); plan != nil {
-		// The settings logged to MLflow must not change during an MLflow run, but LastRound can
-		// change. Log the configured number of rounds in its place.
+		// plan.LastRound can change during an MLflow run, but MLflow's logged settings must not.
+		// Replace it with the configured number of rounds.
 		plan.LastRound = plan.Rounds
 		t.run.Settings(plan)
 	}
 	t.reportRounds(s.Rounds)
-	// Always set the release tag together with model_digest. MLflow keeps a tag until it is
+	// Always set the tags "release" and "model_digest" together. MLflow keeps a tag until it is
 	// overwritten, so an old release number would otherwise appear next to a newer model. Release 0
 	// means that the model is not released.
 	tags := map[string]any{"federation": t.cluster, "job": s.Name, "state": s.State,

@@ -106,12 +106,12 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// issueOrders submits the recall orders for a release. It submits the release's own order (o) only
-// if the due argument is true. If --reason is given, it also recalls the release's copies (releases
-// with the same weights). Each copy needs its own order, because nodes identify models only by
-// their files.
+// issueOrders submits the recall orders for a release. If `due` is true, it submits the order for
+// the release itself (o). If --reason is given, it also recalls the release's copies (releases with
+// the same weights). Each copy needs its own order, because nodes identify models only by their
+// files.
 //
-// A new copy may be released concurrently, so issueOrders rereads the audit log until all copies
+// A new copy may be released in the meantime, so issueOrders rereads the audit log until all copies
 // are recalled. It returns the last log that it read.
 func (c *recallCommand) issueOrders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order, due bool,
@@ -152,8 +152,8 @@ func recallQuestion(orders []*audit.Order) string {
 	return "permanently recall " + strings.Join(names, " and its copy ") + " from all nodes?"
 }
 
-// await returns the progress of the recall. If its wait argument is true, it first waits for the
-// nodes to confirm, for at most the duration of --wait.
+// await returns the progress of the recall. If `wait` is true, it first waits until the nodes have
+// confirmed the recall or the --wait timeout has passed.
 func (c *recallCommand) await(
 	ctx context.Context, f *client.Federation, wait bool, o *audit.Order, copies []*audit.Order,
 ) (*recallView, error) {
@@ -243,9 +243,9 @@ func (l *recallLog) copies() (all []*audit.Order) {
 func (l *recallLog) addPendingCopies(orders []*audit.Order, reason string) []*audit.Order {
 	isWeights := func(r audit.Record) bool { return r.Kind() == audit.KindWeights }
 	if !slices.ContainsFunc(l.records, isWeights) {
-		// The log has no digests of model weights, which are recorded only from protocol version 4
-		// on. In such a log, copies are releases that share a file, so the release's own order
-		// already covers them.
+		// The audit log has no digests of model weights, because it predates protocol version 4.
+		// Copies can then be recognised only by sharing a file with the recalled release. The order
+		// for that release already covers those files.
 		return orders
 	}
 	named := l.orders.RecalledBlobs()

@@ -100,8 +100,8 @@ func (s *predictionClient) models(ctx context.Context) ([]string, error) {
 	return served.Models, err
 }
 
-// call sends a request whose body is encoded as JSON, and decodes the JSON response into the last
-// argument. The body and the last argument may each be nil.
+// call sends `body` as a JSON request, and decodes the JSON response into the value `into`. Either
+// may be nil.
 func (s *predictionClient) call(ctx context.Context, method, path string, body, into any) error {
 	var text []byte
 	if body != nil {
@@ -120,8 +120,8 @@ func (s *predictionClient) call(ctx context.Context, method, path string, body, 
 	return nil
 }
 
-// send sends a request and returns the response body. The kind argument is the content type of the
-// request body. The request body may be nil.
+// send sends an HTTP request and returns the response body. The request's body may be nil, and
+// `kind` is its content type.
 func (s *predictionClient) send(
 	ctx context.Context, method, path, kind string, body []byte,
 ) ([]byte, error) {

@@ -55,9 +55,9 @@ func (d *deployment) reconcile(s *shop, schema string) (importState, error) {
 	damaged := slices.IndexFunc(tables, func(t store.Table) bool { return t.Damaged != "" })
 	switch {
 	case slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == d.schema.Name }):
-		// The job's table exists, but it may be an empty table that replaced a lost one. This is
-		// suspected if up.json marks the table as lost or has no entry for the shop. The table then
-		// counts as lost until a file is imported into it.
+		// The job's table exists, but it may be an empty replacement for a lost table. Assume so if
+		// up.json marks the table as lost or has no entry for the shop. In that case, treat the
+		// table as lost until a file is imported into it.
 		if had.Lost && s.initial.importedFile && !slices.Contains(s.initial.files, had.Rows) {
 			d.warn(d.refilledTableWarning(s))
 		}
@@ -93,8 +93,8 @@ func (d *deployment) lostTableWarning(s *shop) error {
 		"--node %s BACKUP. If you have no backup, restart choir up with --reimport %[1]s", s.Name))
 }
 
-// refilledTableWarning returns the warning for a table that was lost and has since received other
-// files, but not the shop's own data file. The warning is shown only once.
+// refilledTableWarning returns the warning that a shop's table was lost and its data file has not
+// been imported again, although other files have. The warning is shown only once.
 func (d *deployment) refilledTableWarning(s *shop) error {
 	err := fmt.Errorf("shop %s: the table was lost. Other files have been imported since then, but "+
 		"%s has not been imported again. Unless you have restored a backup, the earlier rows are "+
