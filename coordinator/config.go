@@ -229,9 +229,9 @@ type Deps struct {
 	// Available simulates node availability in experiments. It reports whether a node can
 	// participate in a round. If Available is set, each round waits for all available nodes.
 	Available func(job string, round uint64, node string) bool
-	// Trusted computes a reference update on the coordinator. Strategies such as FLTrust compare
-	// the nodes' updates with this reference. The argument w contains no training examples, so the
-	// function must supply its own.
+	// Trusted is a function that computes a reference update on the coordinator. Strategies such as
+	// FLTrust compare the nodes' updates with this reference. The function must supply its own
+	// training examples, because w contains none.
 	Trusted func(ctx context.Context, w fedavg.Work) (*fedavg.Update, error)
 }
 

@@ -56,10 +56,12 @@ func (c *lineageService) Learnt(
 	return reply, nil
 }
 
-// keptContributions finds how a node has contributed to the models that are still stored for job j.
-// Such a model may derive from the models of other jobs, so the result maps each job's name to the
-// node's last contribution in that job. It skips recalled models. It also skips an uploaded model
-// that has become a release, because releases are reported separately.
+// keptContributions returns a node's contributions to the models that are still stored for job j.
+// These models may derive from other jobs' models, so the result can cover several jobs. It maps
+// each job's name to the node's last contribution in that job.
+//
+// Recalled models are skipped. So is an uploaded model that has been released, because releases are
+// reported separately.
 func keptContributions(
 	contributed audit.Taught, s *state.State, j *state.Job,
 ) map[string]audit.Contribution {

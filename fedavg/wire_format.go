@@ -12,7 +12,7 @@ import (
 type wireFormat struct {
 	sparse bool // zeros are omitted
 	bits   int  // bits per coordinate; 0 means whole bytes
-	coded  bool // entropy-coded and padded; cannot be combined with sparse or bits
+	coded  bool // integers are entropy-coded and padded; `sparse` and `bits` must then be unset
 }
 
 // format returns the wire format that the update's fields select. It uses bit packing only if all

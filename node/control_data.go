@@ -26,10 +26,10 @@ import (
 // Order is a request to import a file. It has the fields of store.Source except Progress.
 type Order struct {
 	Name string `json:"name"` // name of the file
-	// LabelsName is the name of the separate label file of an image file in IDX (MNIST) format.
+	// LabelsName is the name of the label file that accompanies images in IDX (MNIST) format.
 	LabelsName string `json:"labels_name,omitempty"`
-	// Part is the split that receives all rows. If it is empty, the rows are divided according to
-	// Shares.
+	// Part is the split (training, validation or test) into which all rows are imported. If it is
+	// empty, the Shares field determines how the rows are divided.
 	Part store.Part `json:"part,omitempty"`
 	// Shares gives the proportions of training, validation and test rows. It is used only if Part
 	// is empty. The zero value means DefaultShares.
@@ -37,22 +37,22 @@ type Order struct {
 	Format data.Format  `json:"format,omitempty"` // file format; empty means CSV
 	// CSV holds the format options of a CSV file. Its field SkipBad applies to every format.
 	CSV readers.CSV `json:"csv"`
-	// Positive applies to images in IDX (MNIST) format, and is the label value that is imported as
-	// true. If Positive is 0, label 0 is imported as false and label 1 as true.
+	// Positive is the label value that is imported as true. It applies only to images in IDX
+	// (MNIST) format. If it is 0, label 0 is imported as false and label 1 as true.
 	Positive int   `json:"positive,omitempty"`
 	Size     int64 `json:"size,omitempty"` // size of the file in bytes; 0 if unknown
 	// Labels is the size in bytes of the label file for images in IDX (MNIST) format. In the
 	// request body, the label file comes before the images.
 	Labels int64 `json:"labels,omitempty"`
-	// Schema is used only in a dry run, which may send a schema to check the file against. The
-	// field is that schema's size in bytes. In the request body, the schema comes before the files.
+	// Schema is the size in bytes of an optional schema, which comes before the files in the
+	// request body. Only a dry run uses it, to check the file against that schema.
 	Schema int64 `json:"schema,omitempty"`
 
 	// Overlap selects what happens if a file without keys duplicates rows of an earlier import. If
 	// it is empty, the node's policy decides.
 	Overlap store.Overlap `json:"overlap,omitempty"`
-	// Unrelated is true if the file does not come from the same source as the table's other files.
-	// The import then neither uses nor changes the table's stored format options.
+	// Unrelated is true if the file is not in the format of the table's usual files. The import
+	// then neither uses nor changes the format options that the table has saved.
 	Unrelated bool `json:"unrelated,omitempty"`
 }
 
@@ -62,9 +62,9 @@ func (o Order) source() store.Source {
 		CSV: o.CSV, Positive: o.Positive, Size: o.Size}
 }
 
-// serveData adds the handlers for data commands. A request that names a table uses the path
-// /v1/table/ instead of /v1/data/. A node that runs an older version then rejects the request. With
-// the same path, such a node would silently ignore the table name.
+// serveData adds the handlers for data commands under two paths, /v1/data/ and /v1/table/. Requests
+// that name a table use /v1/table/, so that nodes with an older version of choir reject them. Under
+// /v1/data/, those nodes would silently ignore the table name.
 func (n *Node) serveData(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
 		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.handleGetSchema))
@@ -189,9 +189,10 @@ func (n *Node) handleRepair(r *http.Request) (any, error) {
 	return all, err
 }
 
-// decodeOrder decodes the first line of the request body as JSON into its second argument. It
-// returns a reader for the rest of the body, which is the file. Callers must call drain even if
-// they reject the file, because the client does not read the reply until it has sent everything.
+// decodeOrder decodes the first line of the request body as JSON, and stores the result in its
+// second argument. It returns a reader for the rest of the body, which is the uploaded file.
+// Callers must call the returned `drain` function even if they reject the file, because the client
+// does not read the reply until it has sent everything.
 func decodeOrder(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
 	file = bufio.NewReaderSize(r.Body, 64<<10)
 	line, err := file.ReadSlice('\n')

@@ -36,8 +36,8 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	if _, masked := terms.Masking(); masked && c.Prices == nil {
 		return fmt.Errorf("%w: job %s uses secure aggregation, but has no terms", ErrFormat, j.Name)
 	}
-	// Commands from older versions of choir have no prices. Replaying such a command must not add a
-	// record that the original log did not have.
+	// Commands from older versions of choir have no privacy costs (c.Prices). Those versions wrote
+	// no audit record here, so replaying such a command must not write one either.
 	if c.Prices != nil {
 		j.Terms, j.Renews = terms.Digest(), terms.Scope.Renews
 		t.record(terms)

@@ -11,7 +11,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Restoration records the times that the federation was restored from a backup.
+// Restoration is the history of the federation's restores from backup.
 type Restoration struct {
 	Numbers []uint64 // sequence numbers of all restores, ascending
 	// Record is the audit record of the last restore. Nodes verify it before they accept the new

@@ -11,7 +11,7 @@ const pageRows = 100
 
 // pager is the position of one page in a long list, with links to the pages before and after it.
 type pager struct {
-	From, To, Of uint64 // the page shows rows From+1 through To, out of Of rows in total
+	From, To, Of uint64 // the page shows rows From+1 through To; `Of` is the list's total length
 	Back, On     string // links to the previous and next page; empty if there is none
 }
 

@@ -17,12 +17,12 @@ type StopEarly struct {
 // defaultMinGain is the default of min_gain for a job that trains until it stops improving.
 const defaultMinGain = 0.001
 
-// StopEarlyOf converts a stopping rule to its configuration keys.
+// StopEarlyOf converts a stopping rule to the equivalent stop_early settings.
 func StopEarlyOf(r stopping.Rule) StopEarly {
 	return StopEarly{Patience: r.Patience, MinGain: fromMillionths(r.MinGain)}
 }
 
-// Rule validates the keys and converts them to a stopping rule.
+// Rule validates the stop_early settings and converts them to a stopping rule.
 func (s StopEarly) Rule() (stopping.Rule, error) {
 	gain, err := gainInMillionths(s.MinGain)
 	if err == nil && gain > 0 && s.Patience == 0 {

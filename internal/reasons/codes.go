@@ -1,8 +1,8 @@
 package reasons
 
 // Reasons why a node declines a task. Coordinators see these reasons, so they must reveal nothing
-// about rows that are protected by secure aggregation or differential privacy. About the number of
-// rows, they may reveal only that it is below the job's minimum.
+// about rows that are protected by secure aggregation or differential privacy. The only exception
+// is that a reason may say that the node has fewer rows than the job requires.
 const (
 	TaskFailed          Code = "TASK_FAILED"
 	Stopped             Code = "STOPPED"

@@ -12,7 +12,8 @@ import (
 	"choir.example/internal/modelimport"
 )
 
-// The newest tested major versions of the Python libraries, which generated the files in testdata.
+// These are the newest major versions of the Python libraries that choir has been tested with. The
+// files in testdata were generated with these versions.
 const newestTransformers, newestSentenceTransformers = 5, 6
 
 // CompatibilityWarnings returns warnings about untested library versions and unknown keys in a

@@ -185,8 +185,8 @@ func reluGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {
 		bits := math.Float32bits(v)
-		// The code assigns the float's bits rather than the float, because a choice between two
-		// integers compiles without a branch.
+		// Set the float's bits to 0 rather than the float itself. The compiler can choose between
+		// two integers without a branch.
 		if v <= 0 {
 			bits = 0
 		}

@@ -13,8 +13,8 @@ import (
 //
 //   - The hour of a timestamp is computed in the table's time zone. If the table has no time zone,
 //     the hour is used as written.
-//   - A table with grow: true treats different spellings of a category as the same value, so
-//     requests must do the same.
+//   - If the table's schema has the setting `grow: true`, categories are matched regardless of case
+//     and whitespace.
 
 // inputFormat holds the settings with which a table parses times and categories, so that prediction
 // requests can be parsed in the same way. A nil inputFormat keeps the settings of the model's

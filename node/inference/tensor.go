@@ -55,7 +55,7 @@ func (t *Tensor) values() ([]any, error) {
 
 var errNested = errors.New("the nesting of the data does not match the shape")
 
-// flatten appends the values of nested data to flat.
+// flatten appends the elements of a nested array to the slice `flat`, in row-major order.
 func flatten(flat, nested []any, shape []int) ([]any, error) {
 	if len(shape) == 1 {
 		if len(nested) != shape[0] {
@@ -80,8 +80,7 @@ func flatten(flat, nested []any, shape []int) ([]any, error) {
 }
 
 // check returns an error unless a tensor holds n rows of the given width. It checks both the
-// tensor's declared shape and the count argument, which is the number of values that the tensor
-// actually has.
+// declared shape and the actual number of values (`count`).
 func (t *Tensor) check(count, n, width int) error {
 	switch {
 	case count == 0:
@@ -166,8 +165,8 @@ func hasColumn(s *schemas.Schema, name string) bool {
 const maxFeature = 1 << 24
 
 // readFeatureMatrix reads the "features" input, which the client has already encoded for the model:
-// numbers are standardised, categories are one-hot encoded, and ids are integers. The result points
-// into the reusable buffers of the space argument.
+// numbers are standardised, categories are one-hot encoded, and ids are integers. The returned
+// slice points into the given scratch buffers.
 func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	t, width := &in.tensors[0], m.Network.Inputs()
 	if len(in.tensors) > 1 {

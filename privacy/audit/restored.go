@@ -29,9 +29,9 @@ const (
 	MaxRestores = 4000
 )
 
-// NumbersAfter returns the number from which attempts and releases are counted after the given
-// restore from a backup. Restores are numbered from 1. For 0, which means that there was no
-// restore, it returns 0.
+// NumbersAfter returns the value at which attempt and release numbers start after a restore from
+// backup. The argument is the restore's sequence number, starting at 1. It is 0 if there was no
+// restore, and the result is then 0 too.
 func NumbersAfter(restore uint64) uint64 { return restore * numbersStep }
 
 // EntryOf returns the index at which the Raft log continues after the restore with the given
@@ -45,9 +45,9 @@ func RestoreBefore(entry uint64) uint64 { return entry / entriesStep }
 // RestoreOf returns the number of the last restore before an attempt, or 0 if there was none.
 func RestoreOf(attempt uint32) uint64 { return uint64(attempt) / numbersStep }
 
-// Restored is a statement, signed with the root key, that all coordinators were lost and that a new
-// coordinator continues from a backup. Records written after the backup are lost. Nodes accept this
-// record in place of a roster that lists only the new coordinator.
+// Restored is an audit record, signed with the root key. It states that all coordinators were lost,
+// and that a new coordinator continues from a backup. Records written after the backup are lost.
+// Nodes treat this record as a roster that lists only the new coordinator.
 type Restored struct {
 	Cluster     string
 	Number      uint64   // number of the restore; higher than all earlier ones
@@ -108,9 +108,9 @@ func (r *Restored) Verify(root *x509.Certificate) error {
 	return CheckRenewal(root, Certified{c.Name, c.Chain, r.Issuer}, keys, time.UnixMilli(r.TimeMS))
 }
 
-// CheckRestoration checks that the root key authorised a restore from this particular backup. The
-// record must match the number of records and the Merkle root (tree) of the backup's log. The
-// restore's number must also be greater than that of the previous restore (last).
+// CheckRestoration checks that the root key authorised a restore from this particular backup. r
+// must match the size (`records`) and the Merkle root (`tree`) of the backup's audit log. Its
+// restore number must be greater than the previous one (`last`).
 func CheckRestoration(
 	root *x509.Certificate, r *Restored, last, records uint64, tree [32]byte,
 ) error {

@@ -17,14 +17,14 @@ const (
 	unit = 0x1p-32
 )
 
-// A Price is the privacy cost of a noised computation: an upper bound on its Rényi divergence at
-// each order, in units of 2^-32. The prices of several computations add up (Mironov 2017, "Rényi
-// Differential Privacy", Proposition 1). A negative entry is invalid and counts as Infinite, so
-// that it cannot refund budget.
+// A Price is the privacy cost of a noised computation. It holds an upper bound on the Rényi
+// divergence for each Rényi order, in units of 2^-32. The prices of several computations add up
+// (Mironov 2017, "Rényi Differential Privacy", Proposition 1). A negative entry is invalid and is
+// treated as Infinite, so that it cannot refund budget.
 //
-// Add, Times and Within use only integers. Gaussian, Budget and Epsilon use floating point, whose
-// last bits differ between processors, so replicas must be sent their results rather than recompute
-// them.
+// [Price.Add], [Price.Times] and [Price.Within] use only integers. [Gaussian], [Budget] and
+// [Price.Epsilon] use floating point, so their results can differ slightly between processors. Send
+// these results to the replicas instead of recomputing them there.
 type Price [Orders]int64
 
 // Gaussian returns the price, rounded up, of one step that samples each unit with probability rate
@@ -76,8 +76,8 @@ func add(a, b int64) int64 {
 	return a + b
 }
 
-// Times returns n times the price. It saturates at Infinite, and also returns Infinite if n is
-// negative.
+// Times multiplies the privacy cost by n. An entry of the result is Infinite if it overflows or if
+// n is negative.
 func (p Price) Times(n int64) Price {
 	for i := range p {
 		p[i] = times(p[i], n)
@@ -149,29 +149,28 @@ func tenths(i int) int64 {
 }
 
 // Prices returns a node's privacy costs in a job with the settings p (a fedavg.Privacy). The first
-// result (entry) is charged once per job, for the noised row count and statistics. The second
-// (round) is charged for each training round. If the nodes of a masked sum each add only a share of
-// the noise, the costs are valid only if the other nodes are honest.
+// result is charged once per job, for the noised row count and statistics. The second is charged
+// for each training round. In some masked jobs, each node adds only a part of the noise. The costs
+// then assume that the other nodes are honest.
 //
 // Audits recompute these costs, so a change to this function must never increase them for the same
 // settings.
 func Prices(p mechanism.Privacy) (entry, round Price) {
 	round = Gaussian(p.NoiseMultiplier, p.SampleRate).Times(int64(p.Steps))
-	// A job with a window reads only the rows of recent days, and these rows change. Each round
-	// therefore counts them again, and the noised count costs privacy budget too.
+	// Some jobs read only the rows of recent days, so their row count changes over time. Each round
+	// of such a job reports a new noised row count, which also costs privacy budget.
 	if p.Window > 0 {
 		round = round.Add(Gaussian(p.CountNoise, 1))
 	}
 	return Gaussian(mechanism.CountNoise, 1).Add(Gaussian(p.StatisticsNoise, 1)), round
 }
 
-// Charges is like Prices, but returns worst-case privacy costs, which hold even if no other party
-// is honest. It also returns the maximum that a node may spend in the job.
+// Charges is like [Prices], but returns worst-case privacy costs, which hold even if no other party
+// is honest. It also returns the node's privacy budget for the job.
 //
-// The costs differ from Prices only if the nodes of a masked sum each add a share of the noise. The
-// cost of a round is then computed from the node's own share alone, so it is higher. The maximum is
-// adjusted to match: it covers the number of rounds that the job's epsilon allows when the other
-// nodes are honest.
+// The two functions differ only for masked jobs in which each node adds just a part of the noise.
+// Charges then counts only the node's own noise, so each round costs more. It adjusts the budget to
+// match, so that the job can run as many rounds as its epsilon allows with honest nodes.
 func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	entry, round = Prices(p)
 	budget = Budget(p.Epsilon, p.Delta)

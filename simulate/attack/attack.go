@@ -49,10 +49,11 @@ func (Honest) Poison(x, y []float32, rng *rand.Rand) {}
 // Forge implements Attack.
 func (Honest) Forge(r *Round) {}
 
-// Round is the adversary's view of a round. An update may consist of several vectors, and a Round
-// covers one of them, such as the first vector of every node's update. With an asynchronous server,
-// it covers the updates in one buffer, before they are scaled down for staleness. Vectors are
-// integers on the quantisation grid. An attack may modify only Sent.
+// Round is the adversary's view of a round. An attack may modify only the Sent field.
+//
+// An update may consist of several vectors of integers on the quantisation grid. A Round holds just
+// one vector from each update, for example the first. In asynchronous training, it covers the
+// updates that the server has buffered, before stale ones are scaled down.
 type Round struct {
 	// Honest holds the honest nodes' vectors, sorted by node name. It may be empty. In an
 	// asynchronous run, it may contain two vectors from the same node.
@@ -60,7 +61,7 @@ type Round struct {
 	// Own holds the vectors that the Byzantine nodes computed by training, before they are forged.
 	// They are sorted by node name.
 	Own  [][]int32
-	Step float64 // spacing of the quantisation grid; a parameter changes by Step times the integer
+	Step float64 // spacing of the quantisation grid; an integer n in a vector means n*Step
 	Rand *rand.Rand
 
 	// Sent is the attack's output: the vector that each Byzantine node sends, in grid steps. The
@@ -111,8 +112,8 @@ type Settings struct {
 
 // attackInfo describes an attack.
 type attackInfo struct {
-	// data lists what the attack requires of the data set, separated by spaces: "labels", and
-	// "quantities" for numeric inputs. It may be empty.
+	// The data field is a space-separated list of what the attack needs from the data set. The
+	// possible words are "labels" and "quantities" (numeric inputs). The list may be empty.
 	data              string
 	scaled            bool
 	needsOtherUpdates bool // true if a forged update also depends on other nodes' updates
@@ -141,8 +142,9 @@ var attacks = map[string]attackInfo{
 // Attacks returns the sorted names of all attacks.
 func Attacks() []string { return slices.Sorted(maps.Keys(attacks)) }
 
-// Alone returns the names of the attacks in which a Byzantine node uses only its own examples and
-// update. The other attacks have no effect unless other nodes' updates are visible.
+// Alone returns the names of the attacks that a Byzantine node can perform with only its own
+// examples and update. The remaining attacks work only if the attacker can see other nodes'
+// updates.
 func Alone() []string {
 	return slices.DeleteFunc(Attacks(),
 		func(name string) bool { return attacks[name].needsOtherUpdates })

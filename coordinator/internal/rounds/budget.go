@@ -28,12 +28,12 @@ func (e *budgetError) Error() string { return e.reason }
 // of recent days, so the date determines which rows its new rounds read.
 func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.Config.Now())) }
 
-// checkBudgets returns a budgetError if a job cannot continue because some nodes have spent their
-// privacy budgets and too few other nodes remain.
+// checkBudgets returns a budgetError if some nodes have spent their privacy budgets, and too few
+// usable nodes remain for the job to continue.
 //
-// An offline node is counted among the remaining nodes if it was seen recently. Nodes that have not
-// been seen are counted too, until the round has waited for presence.Window. They may be switching
-// over from a failed coordinator.
+// An offline node still counts as usable if it was seen recently. A node that was not seen may be
+// switching over from a failed coordinator. It therefore also counts as usable, until the round has
+// waited for the duration presence.Window.
 func checkBudgets(
 	s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses, waited time.Duration,
 ) error {
@@ -57,8 +57,8 @@ func checkBudgets(
 		spent, len(eligible), j.Passed()+1, able, spec.MinimumCohort)}
 }
 
-// invitedExhaustedNode reports whether an attempt invited a node whose budget turned out to be
-// spent.
+// invitedExhaustedNode reports whether any node in an attempt's cohort has reported that its
+// privacy budget is spent.
 func (rs *Rounds) invitedExhaustedNode(
 	ctx context.Context, s *state.State, job string, r *state.Round,
 ) bool {
@@ -70,8 +70,10 @@ func (rs *Rounds) invitedExhaustedNode(
 }
 
 // endExhausted ends a job whose privacy budget is spent. The job keeps its last model, and releases
-// it if it is new. A recurring job is not ended but waits. It trains only on the rows of recent
-// days, and each new day's rows come with unspent budget.
+// that model if it has not been released yet.
+//
+// A recurring job is not ended. It waits for the next day's rows, which have their own unspent
+// budget.
 func (rs *Rounds) endExhausted(ctx context.Context, term uint64, job, reason string) error {
 	s := rs.Replica.State()
 	switch j := s.Jobs[job]; {

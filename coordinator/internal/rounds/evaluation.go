@@ -53,9 +53,9 @@ func evaluationSum(nodes int64, e model.Evaluation) *choirv1.EvaluationSum {
 	}
 }
 
-// evaluatePublic evaluates the models that a job could release on public or synthetic rows. It
-// chooses between the model of the last round and that of the best round, and records the choice
-// and its evaluations in cmd.
+// evaluatePublic uses public or synthetic rows to evaluate a job's release candidates. The
+// candidates are the models of the last round and of the best round. The chosen model and its
+// evaluations are recorded in cmd.
 func (rs *Rounds) evaluatePublic(
 	ctx context.Context, j *state.Job, p *ParsedJob, cmd *choirv1.PublishRelease,
 ) error {
@@ -97,9 +97,9 @@ func (rs *Rounds) evaluatePublic(
 		func(v *choirv1.Variant) bool { return bytes.Equal(v.Blob, j.Served[:]) }); i >= 0 {
 		cmd.Served = vs[i].Evaluation
 	}
-	// The list holds the n variants of the last round's model, and possibly n more of the best
-	// round's model. The currently served model may follow. Rounding the length down to a multiple
-	// of n excludes that model.
+	// vs starts with the n variants of the last round's model. The n variants of the best round's
+	// model may come next, and then the currently served model. To exclude the served model, round
+	// the length of vs down to a multiple of n.
 	last, best := vs[:n], vs[n:len(vs)/n*n]
 	cmd.Validation, cmd.Round, cmd.Variants = p.spec.Validation, j.Trained, last
 	if len(best) > 0 && p.better(best[0], last[0]) {
@@ -153,8 +153,8 @@ func (rs *Rounds) publicEvaluator(
 				return model.Evaluation{}, err
 			}
 			x, y := x, y
-			// If the input formats differ, m is a student. It takes standardised inputs, unlike the
-			// model that it was distilled from, so convert the synthetic rows.
+			// If the two models encode their inputs differently, m is a distilled student. A
+			// student expects standardised inputs, so standardise the synthetic rows.
 			if m.Schema.Inputs() != float.Schema.Inputs() {
 				if _, x, y, err = float.Statistics.Standardised(x, y); err != nil {
 					return model.Evaluation{}, err
@@ -182,8 +182,8 @@ func (rs *Rounds) publicEvaluator(
 				owned.Before(rows)...), nil
 		}
 		// The schemas differ, so m is the currently served model, which was trained before the
-		// job's schema was changed. Evaluate it in terms of the job's current model, so that the
-		// two can be compared.
+		// job's schema changed. Evaluate m with the schema and statistics of the job's current
+		// model, so that the two models can be compared.
 		own, err := rs.LoadModel(ctx, j.Model)
 		if err != nil {
 			return e, err

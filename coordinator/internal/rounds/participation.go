@@ -18,8 +18,7 @@ type Participation struct {
 	read uint64     // number of audit records read so far
 	// enrolled maps each node to the index of the audit record of its first enrolment.
 	enrolled map[string]uint64
-	// counted lists the nodes whose updates have been accepted, for each training attempt that is
-	// still open.
+	// The counted field maps each open training attempt to the nodes whose updates it has accepted.
 	counted map[attempt.ID][]string
 	// closed holds the closed training rounds, grouped by their job's node filter (its "where"
 	// setting).
@@ -35,10 +34,10 @@ type closedRounds struct {
 	participated map[string]uint64
 }
 
-// Counts returns two numbers for each node. The first (took) is the number of training rounds in
-// which the node participated. The second (all) is the number of rounds for which it was eligible
-// since its enrolment. A round in which the node participated is always included in both, even if
-// the node has since been revoked or its labels have changed.
+// Counts returns two maps, both keyed by node name. The first gives the number of training rounds
+// in which the node participated. The second gives the number of rounds for which it has been
+// eligible since its enrolment. A round in which the node participated is always included in both,
+// even if the node has since been revoked or its labels have changed.
 func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"choir.example/model"
 )
 
-// Quality gates are evaluated on syntheticRows generated rows. Fewer rows are used if the total
-// number of features and outputs in all rows would exceed syntheticValues.
+// syntheticRows is the number of rows that are generated for evaluating quality gates.
+// syntheticValues limits the total number of features and outputs in those rows; fewer rows are
+// generated if necessary.
 const (
 	syntheticRows   = 20_000
 	syntheticValues = 1 << 24

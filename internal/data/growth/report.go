@@ -28,11 +28,13 @@ type GrownColumn struct {
 	// Unknown is the number of values that could not be added to the schema and were read as
 	// missing instead.
 	Unknown int `json:"unknown,omitempty"`
-	// Why is the reason why the values counted in Unknown could not be added.
+	// Why explains why some values could not be added to the schema. The Unknown field counts these
+	// values.
 	Why string `json:"why,omitempty"`
 }
 
-// Grown returns the growth so far, or nil if there is nothing to report.
+// Grown returns a report of what has been added to the schema so far, and what could not be added.
+// It returns nil if there is nothing to report.
 func (g *Growth) Grown() (all Grown) {
 	const shown = 5
 	for k := range g.schema.Columns {

@@ -13,10 +13,10 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// sharedColumn is one column of a joint draft, matched across all files.
+// sharedColumn describes one column across all the files from which a common schema is inferred.
 type sharedColumn struct {
 	name string     // the column's name in the schema
-	in   []*profile // the profile in each file; nil if the file lacks the column
+	in   []*profile // the column's profile in each file; nil if that file lacks the column
 	all  *profile   // the profile over the pooled rows of all files
 
 	clash string // a warning, set if the column's kind differs between files
@@ -46,8 +46,8 @@ func sameName(a, b string) bool {
 		nameSeparators.Replace(schemas.Composed(b)))
 }
 
-// match matches the columns across files by name. Exact matches take precedence over matches by
-// sameName.
+// match finds the columns that have the same name in different files. It prefers identical names to
+// names that differ in case or separators.
 func (c *collection) match() {
 	c.columns = nil
 	for i, e := range c.files {
@@ -74,9 +74,9 @@ func (c *collection) match() {
 	c.nameAsCaller()
 }
 
-// nameAsCaller chooses the spelling of column names when it differs between files, as with "Order
-// ID" and "order_id". It finds the first file that spells the label exactly as the caller did, and
-// uses that file's names.
+// nameAsCaller chooses one spelling for each column whose name differs between files, such as
+// "Order ID" and "order_id". It takes the names from the first file whose label column is spelled
+// exactly as in the caller's options.
 func (c *collection) nameAsCaller() {
 	at := slices.IndexFunc(c.files, func(e *nodeFile) bool {
 		_, has := e.byName[schemas.Composed(c.options.Label)]
@@ -168,9 +168,9 @@ func (p *profile) isBoolean() bool {
 			func(word string) bool { return !schemas.IsBoolean(word) })
 }
 
-// reader returns a function that yields a column's values in one file, row by row, converted to the
-// format that all files share. The last argument is the label value that means true in this file,
-// if one is set.
+// reader returns a function that yields a column's values in one file, row by row. The values are
+// converted to a format that is common to all files. For a label column, `positive` is the value
+// that means true in this file, or "" if none is set.
 func (s normalizer) reader(p *profile, positive string) func() string {
 	next, numbers, times := p.recorded.reader(), p.fits(schemas.Numeric), p.fits(schemas.Time)
 	return func() string {
@@ -250,9 +250,9 @@ func (p *profile) hasOnlyGapWords() bool {
 		!slices.ContainsFunc(p.nonNullWords(), func(word string) bool { return !isGap(word) })
 }
 
-// applyFileEvidence overrides the kind that was inferred from the rows of all files with evidence
-// from individual files. Some evidence is lost when the rows are combined: personal names that
-// occur only in a small file, and serial numbers that restart in each file.
+// applyFileEvidence corrects a column's kind using what was found in the individual files. The kind
+// was first inferred from the combined rows of all files, which can hide two things: personal names
+// that occur only in a small file, and serial numbers that restart in each file.
 func (p *profile) applyFileEvidence() {
 	switch in := p.personalIn; {
 	case in != nil && p.personal == "" &&
@@ -291,9 +291,9 @@ func (c *collection) checkCommon(label *sharedColumn) error {
 	return nil
 }
 
-// addAliases adds the alternative names that the files use for the schema's columns. A name that
-// differs only in case needs an alias only for JSON files, because other formats match names
-// case-insensitively.
+// addAliases adds an alias to the schema for each other name that the files use for a column. Names
+// that differ only in case get an alias only if they come from a JSON file, because other formats
+// ignore case.
 func (c *collection) addAliases(out *Draft) {
 	for _, s := range c.columns {
 		k := schemas.ColumnIndex(out.Schema, s.name)

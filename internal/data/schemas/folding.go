@@ -18,7 +18,7 @@ func Folds(s *Schema, c *Column) bool { return c.Kind == Category && !c.Key && c
 // asListed returns v with every category spelled as in the column's list. It replaces categories
 // that differ from a listed one only in case or whitespace. It does not modify v.
 func (c *Column) asListed(v *Values) *Values {
-	var first map[string]string // maps each folded category to its listed form
+	var first map[string]string // maps a normalised category to its spelling in c.Categories
 	out := v
 	for k := range v.Len() {
 		text := ""

@@ -9,11 +9,11 @@ import (
 	"slices"
 )
 
-// A row is identified by the combined values of all columns that set Key. Ordinary columns, such as
-// an item or a time, can be part of this key. A column of kind Key, in contrast, has no other use:
-// it stores a hash of its text, and models do not read it.
+// A row's key consists of the values of all columns whose Key field is true. There are two types of
+// key column. An ordinary column, such as an item or a time, keeps its normal use as well. A column
+// whose kind is Key only identifies rows: it stores a hash of its text, and models do not read it.
 
-// A column of kind Key stores a 104-bit hash as keyValues integers of keyBits each. With a billion
+// A column of kind Key stores a 104-bit hash, split into two integers of 52 bits. With a billion
 // distinct keys, the probability of any collision is below 1e-13.
 const (
 	keyValues = 2
@@ -30,15 +30,15 @@ func (c *Column) completeIdentity() {
 	switch {
 	case c.Owner && bare:
 		c.Kind, c.Hashed = ID, true
-	// The key column is not marked as required. Files must contain the key, but older rows and
-	// feedback rows may lack it.
+	// Do not mark a key column as required. New files must contain that column, but older rows and
+	// feedback rows may have no value for it.
 	case c.Key && bare, c.Kind == Key:
 		c.Kind, c.Key, c.Hashed, c.Required = Key, true, false, false
 	}
 }
 
-// checkKeyColumn returns an error if the column is part of the key but unsuitable for it, mainly
-// because distinct values in a file could be stored as the same value.
+// checkKeyColumn returns an error if the column is marked as a key column but cannot be one. The
+// usual cause is that the column could store different values from a file as the same value.
 func (c *Column) checkKeyColumn(label bool) error {
 	const alone = "remove all settings except name and key, so that the column is only a key and " +
 		"not a feature"
@@ -68,7 +68,8 @@ func (c *Column) checkKeyColumn(label bool) error {
 	return nil
 }
 
-// readKey writes the hash of text to into. "77" and "77.0" are the same key.
+// readKey hashes the text of a key column, and stores the hash in the given slice. "77" and "77.0"
+// have the same hash.
 func (c *Column) readKey(text string, into []float64) error {
 	whole, plain := withoutPoint(text)
 	switch {
@@ -110,11 +111,15 @@ func (s *Schema) Keyed() bool {
 	return false
 }
 
-// WithoutKeys returns the form of the schema that jobs and models use. Columns of kind Key move to
-// the Ignore list, and the Key field is cleared on all other columns. The Grow setting and the
-// aliases are also removed from the exported fields. The result remembers them internally, so that
-// it can still read the same files as the table. If s has no keys, no aliases and Grow is not set,
-// WithoutKeys returns s itself.
+// WithoutKeys returns the form of the schema that jobs and models use. It differs from s as
+// follows:
+//
+//   - Columns of kind Key are moved to the Ignore list.
+//   - The Key field of all other columns is cleared.
+//   - The Grow setting and the column aliases are moved to an unexported field, so the result can
+//     still read the table's files.
+//
+// If there is nothing to change, WithoutKeys returns s itself.
 func (s *Schema) WithoutKeys() *Schema {
 	if plain := WithoutGrowth(s); plain != s {
 		plain.files = filesOf(s)
@@ -136,7 +141,8 @@ func (s *Schema) WithoutKeys() *Schema {
 	return &out
 }
 
-// Keys computes the keys of rows. It is safe for concurrent use.
+// Keys computes the key that identifies a row from the row's key columns. It is safe for concurrent
+// use.
 type Keys struct {
 	columns []keyColumn // sorted by name, so that their order in the schema does not matter
 }

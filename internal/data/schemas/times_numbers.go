@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// TimeUnit describes how a number encodes a time. Rows store the number exactly as it appears in
-// the file, because it may be just a counter whose order must be preserved.
+// TimeUnit describes how a number encodes a time, for example as Unix seconds. Rows store the
+// original number rather than the decoded time. This preserves the numbers' order in case the
+// column is really just a counter.
 type TimeUnit struct {
 	perSecond float64 // ticks per second, for a Unix timestamp
 	layout    string  // time layout, for a date written as digits
@@ -37,7 +38,7 @@ func TimeOf(x float64) (time.Time, TimeUnit) {
 // time zone.
 func (u TimeUnit) SinceEpoch() bool { return u.perSecond > 0 }
 
-// number converts Unix seconds to this unit.
+// number converts a time in Unix seconds to the number that represents it in unit u.
 func (u TimeUnit) number(seconds float64) float64 {
 	if u.layout == "" {
 		return seconds * max(u.perSecond, 1)

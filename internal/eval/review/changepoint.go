@@ -15,11 +15,11 @@ const (
 	// fraction minRelativeStep of the mean loss. The second limit is needed because, with very many
 	// rows, even a change that is too small to justify retraining is statistically significant.
 	minStepZScore, minRelativeStep = 3.5, .08
-	// If the mean loss on newer rows is at least grossFactor times that on older rows, the rise is
-	// detected under looser limits: grossSegmentRows newer rows and a z-score of grossZScore. Such
-	// a large rise also inflates the variance, so the usual z-score would be hard to reach. The
-	// lower z-score is still safe against false alarms. By chance, only a single outlier causes
-	// such a rise, and its z-score is about 1.
+	// A very large rise in the loss also inflates the variance, so it would rarely reach the usual
+	// z-score. Looser limits therefore apply if the mean loss has risen by a factor of at least
+	// grossFactor. Such a rise needs only grossSegmentRows newer rows, and a z-score of
+	// grossZScore. False alarms remain unlikely: a chance rise of this size comes from a single
+	// outlier, which gives a z-score of only about 1.
 	grossFactor, grossSegmentRows, grossZScore = 8, 10, 2.2
 )
 
@@ -81,9 +81,9 @@ func isSignificantStep(newer, older, all eval.Moments) bool {
 	if newer.Count < rows || older.Count < minSegmentRows {
 		return false
 	}
-	// variance estimates the variance of a sample's mean loss. Losses are skewed, so a small sample
-	// often underestimates both their mean and their variance. The variance of all rows is
-	// therefore used as a lower bound for the sample's own.
+	// variance estimates the variance of a sample's mean loss. The distribution of losses is
+	// skewed, so a small sample often underestimates the true mean and variance. The per-row
+	// variance is therefore taken to be at least that of all rows.
 	variance := func(m eval.Moments) float64 {
 		return max(m.Variance(), all.Variance()) / float64(m.Count)
 	}

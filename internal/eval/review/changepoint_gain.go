@@ -6,16 +6,15 @@ import (
 	"choir.example/internal/eval"
 )
 
-// gainChangePoint checks whether a run's best model (winner) improves on the served model
-// significantly more for new rows than for old rows. Rows are grouped by age into bands, newest
-// first, and only the bands up to index last are considered. If there is such a difference, the
-// result is the index of the oldest band with the larger improvement.
+// gainChangePoint detects concept drift by comparing a run's best model (winner) with the served
+// model. It reports whether the best model's advantage is significantly larger on newer rows than
+// on older rows. If so, it also returns the index of the oldest age band among those newer rows.
+// Age bands are ordered newest first, and bands after the index `last` are ignored.
 //
-// This detects concept drift that lossChangePoint misses. In a small federation, one day has too
-// few rows for a change in the loss to be significant. Each run then fits the new rows a little
-// better, so the change shrinks as the rows accumulate. However, a run that improves on new rows
-// and not on old ones is itself evidence of drift. The paired difference of two losses on the same
-// row also has a much lower variance than either loss.
+// This finds drift that lossChangePoint misses. In a small federation, one day has too few rows for
+// a change in the loss to be significant. By the time there are enough rows, retraining has reduced
+// the change. However, a model that improves only on new rows is itself evidence of drift. The
+// difference between two models' losses on the same row is also much less noisy than either loss.
 func gainChangePoint(served, winner Model, last int) (band int, ok bool) {
 	bands := min(last+1, len(served.Ages), len(winner.Ages))
 	var all, newer lossPair
@@ -50,8 +49,8 @@ func (p lossPair) plus(o lossPair) lossPair {
 	return lossPair{p.served.Plus(o.served), p.winner.Plus(o.winner)}
 }
 
-// comparable reports whether both models were evaluated on the same number of rows, and that number
-// is large enough.
+// comparable reports whether both models were evaluated on the same number of rows, and on at least
+// minSegmentRows rows.
 func (p lossPair) comparable() bool {
 	return p.served.Count == p.winner.Count && p.served.Count >= minSegmentRows
 }
@@ -59,12 +58,12 @@ func (p lossPair) comparable() bool {
 func (p lossPair) gain() float64 { return p.served.Mean() - p.winner.Mean() }
 
 // variance estimates the variance of p.gain(), the difference between the two models' mean losses.
-// The evaluated argument summarises the per-row differences over the whole validation window,
-// because nodes do not report them by row age.
+// The argument holds statistics of the per-row loss differences. They cover all validation rows,
+// because nodes do not report them for each age band.
 //
-// The pair covers only some of the rows. If those include one large difference, the variance over
-// the whole window is too low for them. The estimate therefore has a lower bound: the standard
-// deviation of a difference is at least the difference of the standard deviations.
+// p covers only some of those rows. If one of its rows has a large loss difference, the overall
+// statistics underestimate the variance. The estimate therefore has a lower bound, which follows
+// from the inequality sd(a-b) ≥ |sd(a) - sd(b)| for standard deviations.
 func (p lossPair) variance(evaluated eval.Moments) float64 {
 	minStdDev := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
 	return max(evaluated.Variance(), minStdDev*minStdDev) / float64(p.served.Count)

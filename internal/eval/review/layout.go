@@ -9,11 +9,11 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A node sends its review as a list of integers, in the scalars field of its update. If the update
-// has weight 1, each of these integers holds only 23 bits including the sign. Larger numbers are
-// therefore split into digits, least significant first, and each digit carries the number's sign.
-// Adding the nodes' digits position by position gives the sum of their numbers.
-// docs/internals/wire.md describes the format.
+// A node sends its review (its loss statistics) as a list of integers, in the `scalars` field of
+// its update. These integers are small: in an update with weight 1, each holds only 23 bits
+// including the sign. A larger number is therefore split into several integers, called digits,
+// least significant first. Each digit has the same sign as the number. To sum the nodes' numbers,
+// add their digits position by position. docs/internals/wire.md describes the format.
 
 const (
 	digitBits = 22
@@ -39,9 +39,9 @@ const (
 // Large numbers are sent as several digits of digitBits bits each. These constants give the number
 // of digits for each kind of value.
 const (
-	smallDigits  = 1 // for counts up to maxRows
-	countDigits  = 2 // for counts up to MaxCount
-	sumDigits    = 4 // for sums of losses up to maxRows·maxLoss, in fixed point
+	smallDigits  = 1 // digits for a count of at most maxRows
+	countDigits  = 2 // digits for a count of at most MaxCount
+	sumDigits    = 4 // digits for a fixed-point sum of losses, at most maxRows·maxLoss
 	squareDigits = 7
 )
 
@@ -51,8 +51,8 @@ const (
 type Layout struct {
 	Schema *schemas.Schema // the job's schema
 	Models int             // number of models, from 1 to MaxModels
-	// Served is true if the last of the models is the release that nodes currently serve. Models
-	// must then be at least 2.
+	// Served is true if the last evaluated model is the release that nodes currently serve. The
+	// Models field must then be at least 2.
 	Served bool
 }
 
@@ -69,7 +69,7 @@ func LayoutOf(schema *schemas.Schema, scalars int) Layout {
 	return Layout{}
 }
 
-// Compared returns the number of new models whose losses are compared with the served model's. They
+// Compared returns the number of new models that are compared with the served model. The new models
 // come first in the list of evaluated models.
 func (l Layout) Compared() int {
 	if l.Served {
@@ -233,9 +233,9 @@ func inRange(x *big.Int, low, high int64) bool {
 	return x.IsInt64() && x.Int64() >= low && x.Int64() <= high
 }
 
-// valid reports whether the count, sum and sum of squares are possible for a set of per-row losses
-// or loss differences. The set may have at most the given number of rows, and each value may be at
-// most maxLoss in magnitude.
+// valid reports whether the count, sum and sum of squares could have come from real per-row losses
+// or loss differences. The count must not exceed `rows`, and no value may exceed maxLoss in
+// magnitude.
 func (e *bigMoments) valid(rows int64) bool {
 	if !inRange(&e.count, 0, rows) || e.squares.Sign() < 0 {
 		return false

@@ -10,16 +10,16 @@ import (
 // masked evaluations are always aggregated together. Examples is at least 1.
 type SetLoss struct{ Examples, Loss int64 }
 
-// Compare reports whether the latest evaluation is better than the best one so far. It is like
-// Better, but allows for masked jobs, in which different fixed sets of nodes may have contributed
-// to the two evaluations. There are three cases:
+// Compare reports whether the latest evaluation is better than the best one so far. Unlike
+// [Rule.Better], it handles masked jobs, in which different fixed sets of nodes may have
+// contributed to the two evaluations. There are three cases:
 //
-//   - If the same sets contributed to both, Better decides.
-//   - The best evaluation may be from before the sets were formed. The latest one is then
-//     considered better, unless both have the same number of examples, in which case Better
-//     decides.
-//   - Otherwise Compare uses the loss on the sets that contributed to both. If there are no such
-//     sets, it returns false for comparable.
+//   - If the same sets contributed to both evaluations, Compare calls Rule.Better.
+//   - If the best evaluation was made before the sets were formed, Compare calls Rule.Better only
+//     if both have the same number of examples. If they do not, the latest evaluation counts as
+//     better.
+//   - Otherwise it compares the losses of the sets that contributed to both. If there are no such
+//     sets, the second result is false.
 func (r Rule) Compare(labelTask task.Task, latest, best Point) (better, comparable bool) {
 	var gain big.Int
 	common := 0

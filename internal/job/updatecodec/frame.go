@@ -12,8 +12,10 @@ import (
 )
 
 // frame defines the layout of the masked updates of one secure aggregation group. It converts each
-// update to the integers that are masked, and converts the unmasked total back to a fedavg.Sum.
-// Members that drop out after the key exchange affect the bit widths, but not the resulting sum.
+// update to integers for masking, and converts the unmasked total back to a fedavg.Sum.
+//
+// The integers' bit widths also allow for members that drop out after the key exchange. Such
+// members have no effect on the resulting sum.
 type frame struct {
 	round  Round
 	fields []field
@@ -45,7 +47,8 @@ func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, err
 	return f, nil
 }
 
-// total returns the range of the field's sum over nodes with the given weights.
+// total returns the smallest and largest possible sum of this field over a set of nodes. The
+// argument lists the nodes' weights.
 func (f *field) total(weights []uint64) (minN, maxN int64) {
 	if f.ring > 0 {
 		return -1 << (f.ring - 1), 1<<(f.ring-1) - 1
@@ -71,9 +74,9 @@ func (f *field) check(offset int, numbers []int64, minN, maxN int64) error {
 	return nil
 }
 
-// sum converts a group's unmasked total to a fedavg.Sum. The weights argument lists the weights of
-// the nodes whose updates are in the total. sum returns an error if valid updates with those
-// weights could not have produced the total.
+// sum converts a group's unmasked total to a fedavg.Sum. The first argument lists the weights of
+// the nodes whose updates are in the total. It returns an error if valid updates with those weights
+// could not have produced the total.
 func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	r := f.round
 	s := fedavg.NewSum(r.Shape)
@@ -131,8 +134,8 @@ func (f *frame) checkEvaluations(s *fedavg.Sum) error {
 }
 
 // checkClip returns an error if a summed vector's norm is too large for a sum of clipped updates.
-// The limit allows for two rounding errors in each coordinate. Each node adds less than one
-// quantisation step, and undoing the random rotation adds less than 1.
+// The limit allows for rounding errors in each coordinate. Each node contributes an error of less
+// than one quantisation step. Undoing the random rotation contributes an error of less than 1.
 func (f *frame) checkClip(s *fedavg.Sum) error {
 	clipSquared := f.round.Shape.ClipSquared
 	for i := 0; clipSquared > 0 && i < len(s.Vectors); i++ {
@@ -149,8 +152,9 @@ func (f *frame) checkClip(s *fedavg.Sum) error {
 	return nil
 }
 
-// MaskedBytes returns the size of a masked update, excluding its header, in a group whose nodes
-// announced the given weights. It returns 0 if the weights or the unit are invalid.
+// MaskedBytes returns the size of a masked update, excluding its header. The size depends on the
+// aggregation weights that the group's nodes announced. It returns 0 if the weights or `unit` (see
+// secagg.Group.Unit) are invalid.
 func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64 {
 	f, err := r.frame(unit, weights, evaluates)
 	if err != nil {

@@ -11,15 +11,16 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// Masked is the Adder for a masked round. It can be created once it is known which nodes have
-// distributed their secret shares (the sharers). It also unmasks the sum of each group.
+// Masked is the Adder for a masked round. It sums the updates of each secure aggregation group, and
+// unmasks those sums. It can be created only after the nodes have distributed their secret shares.
 type Masked struct {
 	round  Round
 	roster *secagg.Roster
 	groups []maskedGroup
 	limit  int64
-	// setInput is the maximum size in bytes of one node's separately masked evaluations (see
-	// sets.go). setSums is the maximum size of their sums over all fixed sets in a group.
+	// Evaluations can be masked separately from the rest of an update (see sets.go). setInput is
+	// the maximum size in bytes of one node's masked evaluations. setSums is the maximum total size
+	// of a group's evaluation sums, one for each fixed set of nodes.
 	setInput, setSums int64
 }
 
@@ -82,8 +83,8 @@ func (m *Masked) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
 	return m.scan(r, size, nil)
 }
 
-// scan reads a payload. If the into argument is not nil, scan adds the payload's masked values to
-// it.
+// scan reads a masked payload. It also adds the payload's values to the given sum (`into`), unless
+// that sum is nil.
 func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payload, error) {
 	r := canon.NewStream(from, size, maxHeaderBytes)
 	p, err := readMaskedHeader(r)
@@ -117,9 +118,9 @@ func (m *Masked) NewSum() Sum { return &maskedSum{adder: m} }
 // SumBytes implements Adder.
 func (m *Masked) SumBytes() int { return int(m.limit + m.setSums) }
 
-// Unmask removes the masks from s, the sum of the updates of a group's survivors. See
-// secagg.View.Unmask for the shares and answers arguments, the returned faults and the errors.
-// Unmask also returns secagg.ErrBadSum for a sum that valid updates could not have produced.
+// Unmask removes the masks from s, which is the sum of a group's accepted updates. The remaining
+// arguments, the faults and the errors are as in secagg.View.Unmask. In addition, it returns
+// secagg.ErrBadSum if valid updates could not have produced the sum.
 func (m *Masked) Unmask(
 	ctx context.Context, group int, s Sum, shares, answers secagg.Messages,
 ) (*fedavg.Sum, []secagg.Fault, error) {
@@ -157,8 +158,8 @@ type maskedSum struct {
 }
 
 func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
-	// scan returns an error if the update belongs to a different group than the updates that are
-	// already in s.
+	// All updates in s must come from the same secure aggregation group. The call below returns an
+	// error for an update from another group.
 	p, err := s.adder.scan(r, size, s)
 	if err == nil {
 		s.group = s.adder.Group(p.Node)

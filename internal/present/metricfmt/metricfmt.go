@@ -23,8 +23,8 @@ type Quality struct {
 	Reported        []*choirv1.Figure // custom metrics reported by external trainers
 }
 
-// Of converts a coordinator's aggregated evaluation. If no examples were evaluated, the result
-// contains only the metrics that trainers reported.
+// Of converts a coordinator's aggregated evaluation to a Quality. If no examples were evaluated,
+// the result contains only the metrics that external trainers reported.
 func Of(e *choirv1.EvaluationSum) Quality {
 	if e.GetExamples() == 0 {
 		return Quality{Reported: e.GetReported()}
@@ -34,8 +34,8 @@ func Of(e *choirv1.EvaluationSum) Quality {
 	if len(q.Figures) == 0 { // older coordinators do not send Figures
 		q.Figures = legacyMetrics(e)
 	}
-	// An external trainer with its own data reports only accuracy and loss. If it does not count
-	// correct predictions, the accuracy is meaningless, so keep only the loss.
+	// An external trainer with its own data reports only accuracy and loss. If it reports no
+	// correct predictions, assume that it does not measure accuracy, and keep only the loss.
 	if f := q.Figures; e.Correct == 0 && len(f) == 2 && f[0].Key == "accuracy" {
 		q.Figures = []*choirv1.Figure{{Key: "loss", Title: "loss", Millionths: f[1].Millionths,
 			Lower: true}}

@@ -9,9 +9,9 @@ import (
 )
 
 // HashedSchema returns a copy of the schema in which text columns use hashed n-grams instead of
-// pretrained encoders. It chooses each column's number of n-grams from the average length of its
-// texts in the given rows, as schema inference would. If keep is true, the columns also store the
-// original text, so that a row has the same values under both schemas.
+// pretrained encoders. The number of n-grams for a column depends on the average length of its
+// texts in the given rows, as in schema inference. If `keep` is true, the columns also store the
+// original text, so the same rows are valid for both schemas.
 func HashedSchema(s *schemas.Schema, rows []schemas.Row, keep bool) *schemas.Schema {
 	const perLetter, step = 3, 32
 	hashed := *s

@@ -29,7 +29,7 @@ type cell struct {
 
 func (c *cell) seed() uint64 { return c.experiment.Seeds[0] }
 
-// MaxCells is the maximum number of cells in a sweep. A larger sweep is probably a mistake.
+// MaxCells is the maximum number of runs (cells) in a sweep. A larger sweep is probably a mistake.
 const MaxCells = 100_000
 
 // expand returns one cell for each setup and seed.

@@ -35,8 +35,8 @@ type trial struct {
 	local    []*localResult // each node's local training result; an entry is nil if training diverged
 
 	mu sync.Mutex // guards the fields below, and calls of Progress
-	// done is the number of finished training runs, and round is the latest round of federated
-	// training.
+	// These fields hold the number of finished training runs (`done`) and the latest round of
+	// federated training (`round`).
 	done, round int
 }
 

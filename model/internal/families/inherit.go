@@ -34,13 +34,13 @@ func (c *Compiled) itemTable(params []float32) (itemTable, bool) {
 	return f.itemTable(params), true
 }
 
-// Inherit initialises a recommender's parameters from an older model that has the same layers but
-// fewer items, or items in a different order. ids maps each old id to its new id. All embedding
-// tables must be indexed by item.
+// Inherit initialises a recommender's parameters from an older model. That model must have the same
+// layers, but may have fewer items or a different item order. The last argument maps each old item
+// id to its new id. All embedding tables must be indexed by item.
 //
-// A new item's weights start as the mean of the old items' weights. This ensures that it takes
-// little probability from the old items, which random weights would not (Hewitt, "Initializing new
-// word embeddings for pretrained language models", 2021).
+// A new item's weights start as the mean of the old items' weights. The new item then barely
+// changes the old items' probabilities, whereas random weights could change them greatly (Hewitt,
+// "Initializing new word embeddings for pretrained language models", 2021).
 func (c *Compiled) Inherit(old *Compiled, oldParams []float32, ids []int) ([]float32, error) {
 	if !reflect.DeepEqual(c.withoutItems(), old.withoutItems()) {
 		return nil, errors.New("the old and new models must have the same layers, apart from the " +
@@ -105,8 +105,9 @@ func (c *Compiled) inheritTrained(
 	return nil
 }
 
-// remapItems copies the value of each old id to the position of its new id, and sets all other
-// positions to the mean over the old items. Consecutive values are stride elements apart.
+// remapItems copies one value per item from `old` to `into`, moving it from the item's old id to
+// its new id. New items get the mean of the old items' values. In both slices, the value for an id
+// is at index id*stride.
 func remapItems(into, old []float32, stride int, ids []int) {
 	sum := 0.0
 	for id := 1; id < len(ids); id++ { // id 0 is padding

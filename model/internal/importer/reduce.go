@@ -72,8 +72,9 @@ func (f *formula) sum(x value, axes []int) value {
 	})
 }
 
-// mean uses a global pooling layer if the axes are the positions of an image or sequence. Otherwise
-// it divides the sum by the number of elements.
+// mean computes the mean of x over the given axes. If these are the spatial axes of an image or the
+// time axis of a sequence, it uses a global pooling layer. Otherwise it divides the sum by the
+// number of elements.
 func (f *formula) mean(x value, axes []int) value {
 	x = f.asView(x)
 	if f.err != nil {
@@ -93,8 +94,8 @@ func (f *formula) l2Norm(x value, axes []int) value {
 	return f.apply("sqrt", f.sumOfSquares(x, axes))
 }
 
-// reduceMax repeatedly takes the elementwise maximum of the two halves of the values, until one
-// value remains.
+// reduceMax computes the maximum of x over the given axes. It splits the values into two halves and
+// takes their elementwise maximum, and repeats this until one value remains.
 func (f *formula) reduceMax(x value, axes []int) value {
 	m, shape := f.reductionMatrix(x, axes)
 	for f.err == nil && m.shape[1] > 1 {
@@ -110,8 +111,8 @@ func (f *formula) reduceMax(x value, axes []int) value {
 
 func (f *formula) reduceMin(x value, axes []int) value { return f.neg(f.reduceMax(f.neg(x), axes)) }
 
-// softmax builds a softmax from simple layers, for use inside a network, as in a gate. It subtracts
-// the maximum first to avoid overflow.
+// softmax builds a softmax from simple layers, so that it can be used in the middle of a network,
+// for example in a gating layer. It subtracts the maximum first to avoid overflow.
 func (f *formula) softmax(x value, axes []int, logarithm bool) value {
 	x = f.sub(x, f.reduceMax(x, axes))
 	e := f.apply("exp", x)

@@ -21,8 +21,8 @@ type Loss interface {
 	// in error messages.
 	Accepts(y float32) bool
 	ValidTargets() string
-	// Gradient writes to dout the gradient of the mean loss of n examples with respect to out, and
-	// returns the mean loss.
+	// Gradient returns the mean loss of n examples. It also computes that loss's gradient with
+	// respect to the model's outputs (`out`), and writes it to `dout`.
 	Gradient(n int, out, y, dout []float32) float64
 }
 

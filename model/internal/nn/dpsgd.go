@@ -11,16 +11,16 @@ import (
 )
 
 // Private configures training with DP-SGD (Abadi et al. 2016, Algorithm 1). The privacy guarantee
-// applies to a unit, which is either one example or all examples of one user. Each step sums the
-// clipped gradients of a sample of units. Adjust, TrainConfig.Clip and the optimiser see this sum
-// only after Noise has been applied.
+// applies to a unit, which is either one example or all examples of one user. Each step samples
+// some units, sums their clipped gradients and adds noise to the sum. Only the noised sum is passed
+// to the `Adjust` callback, to further clipping (TrainConfig.Clip) and to the optimiser.
 //
-// Whether training returns an error never depends on the examples, and the data set may be empty. A
-// unit contributes nothing if one of its targets or ids is out of range. It also contributes
-// nothing if one of its inputs, one of its losses or its squared gradient norm is not finite.
+// The examples never cause training to return an error, and the data set may be empty. A unit is
+// skipped if one of its targets or ids is out of range. It is also skipped if one of its inputs,
+// one of its losses or its squared gradient norm is not finite.
 //
-// Dropout is disabled, and Training.Loss stays 0. Epochs, Seed and the trainer's batch size are
-// ignored. A learning rate schedule treats each step as an epoch.
+// Dropout is disabled, and Training.Loss stays 0. The Epochs and Seed settings and the trainer's
+// batch size are ignored. A learning rate schedule treats each step as an epoch.
 type Private struct {
 	Steps int
 	// Clip is the maximum L2 norm of the gradient of one privacy unit (an example, or all examples
@@ -38,10 +38,11 @@ type Private struct {
 	// those to use in the next step. The indices must be distinct, and there may be none. Train
 	// does not modify the slice.
 	Sample func(units int) []int32
-	// Draw replaces Sample, Units and the examples when the data does not fit in memory. It samples
-	// the units for the next step and passes them to the add callback, one or more complete units
-	// per call. The callback's units argument has the same format as the Units field. If Draw
-	// returns an error, training stops.
+	// Draw supplies the examples for each step when the data does not fit in memory. It is used
+	// instead of the Sample and Units fields. It must sample the privacy units (examples or users)
+	// and pass them to the `add` callback, without splitting a unit across calls. The callback's
+	// last argument has the same format as the Units field. If Draw returns an error, training
+	// stops.
 	Draw func(add func(x, y []float32, units [][]int32)) error
 	// Noise adds noise in place to the sum of the clipped gradients, which has one value per
 	// parameter.

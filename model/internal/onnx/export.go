@@ -20,8 +20,8 @@ type Export struct {
 	Layers func(g *Graph, input Value) Value
 }
 
-// Network returns an ONNX file whose graph has one input and one output. description is stored in
-// the metadata property "choir", unless it is empty.
+// Network returns an ONNX file whose graph has one input and one output. If the given description
+// is not empty, it is stored in the metadata property "choir".
 func (e Export) Network(description string) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "input"}
 	input, kind := Value{Name: g.uniqueName("input"), Shape: e.Input, IDs: e.IDs}, Float
@@ -33,9 +33,9 @@ func (e Export) Network(description string) ([]byte, error) {
 	return g.file(description)
 }
 
-// Columns returns an ONNX file whose graph reads a schema's raw columns. Besides the model's raw
-// output, the graph outputs probabilities, or a value in the label's unit. description is stored in
-// the metadata property "choir".
+// Columns returns an ONNX file whose graph reads a schema's raw columns. The graph returns the
+// model's raw output, plus either class probabilities or a value in the label's unit. The given
+// description is stored in the metadata property "choir".
 func (e Export) Columns(
 	s *schemas.Schema, t *schemas.Statistics, description string,
 ) ([]byte, error) {
@@ -68,8 +68,8 @@ func (e Export) add(g *Graph, input Value, output string) []int {
 var dtypeNumbers = map[string]Type{"F64": 11, "F32": 1, "F16": 10, "BF16": 16,
 	"I64": 7, "I32": 6, "I16": 5, "I8": 3, "U8": 2, "BOOL": 9}
 
-// FillInitializers returns a copy of a third-party ONNX file, whose graph declares its weights as
-// inputs, with the given tensors added as initialisers.
+// FillInitializers returns a copy of an ONNX file with the given tensors added as initialisers. It
+// is meant for third-party files whose graph declares its weights as inputs.
 func FillInitializers(file []byte, all []safetensors.Tensor) []byte {
 	// Append the tensors as a second graph field. Protobuf readers merge it into the file's
 	// existing graph, where the tensors become the values of the inputs with the same names.

@@ -120,10 +120,10 @@ type Size struct {
 	Loading int64 `json:"loading"`
 }
 
-// Largest returns the memory size to account for each model whose served release must stay secret.
-// That applies if the node chose between several releases by evaluating them on protected rows. The
-// size is that of the largest of those releases, so that the memory accounting does not reveal the
-// choice.
+// Largest returns, by model name, the memory size to use in place of the served release's real
+// size. A model has an entry if the node chose its release by evaluating several releases on
+// protected rows. That choice must stay secret, and the real size could reveal it. The entry is
+// therefore the size of the largest of those releases.
 func (e *Evaluator) Largest() map[string]Size { return e.results.largest() }
 
 // SetLargest sets the size that Largest returns for a model. The zero Size removes the entry.
@@ -133,9 +133,9 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 	}
 }
 
-// RecordServing is called before the node starts serving a release. It saves the release's Basis,
-// which selects the rows for later evaluations. If too few of those rows exist, it also saves an
-// explanation for the node owner.
+// RecordServing is called before the node starts serving a release. It saves b, the settings that
+// select the rows on which the release will be evaluated. If there are too few such rows, it also
+// saves an explanation for the node owner.
 func (e *Evaluator) RecordServing(m *model.Model, b Basis) {
 	var why string
 	if rows, err := e.RowsFor(m.Schema, b); err == nil {
@@ -196,9 +196,9 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 // if the difference, measured in standard errors, is below the given margin.
 //
 // The second result reports whether the comparison was conclusive. It is false if the node cannot
-// read its rows or has too few. However, if the job has detected concept drift, it is true even
-// with too few rows. This lifts an earlier rejection, which was based on rows that are now
-// outdated.
+// read its rows or has too few. The exception is a job that has detected concept drift, for which a
+// comparison with too few rows still counts as conclusive. The node can then accept a release that
+// it rejected earlier on rows that are now outdated.
 func (e *Evaluator) whyWorse(
 	m *model.Model, b Basis, margin float64,
 ) (why string, conclusive bool) {
@@ -331,8 +331,8 @@ func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 	return err
 }
 
-// Claim reserves memory for a background task, such as training a local model. The yield function
-// is called when other work needs that memory; see examples.Pool.Claim. Only one background task
+// Claim reserves memory for a background task, such as training a local model. The `yield` callback
+// is called when other work needs that memory (see examples.Pool.Claim). Only one background task
 // runs at a time, because two tasks that kept interrupting each other might never finish.
 func (e *Evaluator) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
 	select {

@@ -64,11 +64,11 @@ func NewRangeCounter(stats *schemas.Statistics, counts *review.ColumnCounts) *Ra
 	return b
 }
 
-// byCategories marks the categories that do not occur in the statistics as out of range.
+// byCategories marks a category as out of range if it does not occur in the column's statistics.
 //
-// It returns the number of categories that occurred exactly once. This is the Good-Turing estimate
-// of how many values with unseen categories to expect in a new sample of the same size (Good, 1953,
-// The population frequencies of species).
+// It returns an estimate of how many values in a new sample of the same size would have such an
+// unseen category. The estimate is the number of categories that occurred exactly once (the
+// Good-Turing estimate; Good, 1953, "The population frequencies of species").
 func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	for _, share := range seen.Shares {
 		rows := math.Round(share * float64(seen.Values))
@@ -80,22 +80,23 @@ func (k *rangeCheck) byCategories(seen schemas.Seen) (past float64) {
 	return past
 }
 
-// byQuantiles sets a column's expected range to run from its first to its last quantile. Some of
-// the values from which the statistics were computed lie outside this range too. It returns an
-// upper bound on their number.
+// byQuantiles sets a column's expected range to the interval between its first and last quantiles.
+// It returns an upper bound on how many values were already outside this range when the statistics
+// were computed.
 func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const (
 		// rounding is the maximum relative error of a stored quantile, which may be rounded below
 		// its true value.
 		rounding = 0x1p-18
-		// belowFirst is an upper bound on the share of values below the first quantile, as a
-		// fraction of one quantile bin. With piecewise-linear inputs, the actual share is at most a
-		// sixteenth of a bin.
+		// belowFirst limits how many values are assumed to lie below the first quantile: at most an
+		// eighth as many as in one quantile bin. With piecewise-linear input encoding, the true
+		// number is at most a sixteenth of a bin.
 		belowFirst = 1. / 8
 	)
 	first, last := seen.Quantiles[0], seen.Quantiles[len(seen.Quantiles)-1]
-	// slack returns the possible rounding error of a quantile. If the column's range is narrow,
-	// quantiles are stored relative to its minimum, so the error depends on the width of the range.
+	// The slack function returns the maximum rounding error of a quantile. In a column with a
+	// narrow range, quantiles are stored as offsets from the column's minimum. Their error then
+	// depends on the width of the range.
 	slack := func(edge float64) float64 {
 		return rounding * min(math.Abs(edge), 1024*(c.Max-c.Min))
 	}
@@ -104,9 +105,9 @@ func (k *rangeCheck) byQuantiles(c *schemas.Column, seen schemas.Seen) (past flo
 	return (below + last.Above) * float64(seen.Values)
 }
 
-// byDeviations sets a column's expected range to five standard deviations around the mean. Some of
-// the values from which the statistics were computed may lie outside this range too. It returns an
-// upper bound on their number, from Chebyshev's inequality.
+// byDeviations sets a column's expected range to five standard deviations around the mean. It
+// returns an upper bound on how many values were already outside this range when the statistics
+// were computed. The bound follows from Chebyshev's inequality.
 func (k *rangeCheck) byDeviations(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const deviations = 5
 	reach := deviations * math.Sqrt(seen.Variance+seen.Blur)

@@ -22,8 +22,8 @@ import (
 // Dir is the subdirectory of a node's directory that holds the Records.
 const Dir = "masks"
 
-// Each job has up to two files, with these suffixes. usedFile holds the job's unmaskHistory, and
-// replyFile holds the unmaskReply of its current round.
+// These are the suffixes of a job's two files. The ".used" file holds the job's unmaskHistory. The
+// ".answer" file holds the unmaskReply for the job's current round.
 const (
 	usedFile  = ".used"
 	replyFile = ".answer"
@@ -42,8 +42,8 @@ type Records struct {
 
 	weightsMu sync.Mutex // guards weightsFile
 	durable   bool
-	mirrorMu  sync.Mutex            // held while reading or writing a file that has two copies
-	lost      atomic.Pointer[error] // error for the first file found to have no intact copy
+	mirrorMu  sync.Mutex            // guards access to the files that are stored in two copies
+	lost      atomic.Pointer[error] // set when both copies of a file are lost; keeps the first error
 }
 
 // OpenRecords opens the records in a node's directory without creating any files. If durable is
@@ -77,7 +77,8 @@ func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Reco
 // nil.
 func (r *Records) Any() bool { return r != nil && r.exists.Load() }
 
-// create creates the directory, and syncs its parent so that it survives a power failure.
+// create creates the directory for the records. It syncs the parent directory, so that the new
+// directory survives a power failure.
 func (r *Records) create() error {
 	if r.exists.Load() {
 		return nil
@@ -115,7 +116,7 @@ func (r *Records) load(path string) ([]byte, error) {
 
 // sumID identifies a sum by the values that were added and the nodes that contributed them.
 type sumID struct {
-	// content is equal for two sums that add up the same values. It is zero if nodes never send
+	// The content field identifies the values that were summed. It is zero if the nodes never send
 	// those values a second time.
 	content   [32]byte
 	survivors [32]byte // digest of the contributing nodes' public keys
@@ -132,17 +133,18 @@ func readSum(r *canon.Reader) (s sumID) {
 	return s
 }
 
-// maxSums limits the number of sums in a job's unmaskHistory, which stops coordinators from
-// obtaining two sums of the same values. A sum is recorded only if its values could be requested
-// again. Dropping old sums is safe: honest coordinators repeat only recent sums, and malicious ones
-// could bypass the history anyway by submitting a new job.
+// maxSums is the maximum number of sums in a job's unmaskHistory. That history stops coordinators
+// from obtaining two sums of the same values.
+//
+// It is safe to drop old sums from the history. Honest coordinators repeat only recent sums, and
+// malicious ones could bypass the history anyway by submitting a new job.
 const maxSums = 256
 
 // unmaskHistory records the sums that a node has helped to unmask in a job.
 type unmaskHistory struct {
 	round uint64 // the latest unmasked round
-	// reply is the digest of the unmaskReply that the node sent in that round. It is zero if the
-	// node has not helped to unmask any round.
+	// The reply field is the digest of the unmaskReply that the node sent in the latest unmasked
+	// round. It is zero if the node has not helped to unmask any round.
 	reply [32]byte
 	model []byte  // blob id of the model from which that round started
 	sums  []sumID // sums whose values could be requested again, oldest first
@@ -205,9 +207,9 @@ func (u unmaskHistory) allows(round uint64, s sumID) error {
 	return u.allowsSum(s)
 }
 
-// with returns the history with the sum s added. It does not add s if nodes never send the same
-// values again. If the history is full, the oldest sum is dropped, except that sums over a fixed
-// set of nodes are always kept.
+// with returns the history after adding the sum s. A sum is added only if its values could be
+// requested again. If the history is full, the oldest sum is dropped. Sums over a fixed set of
+// nodes are never dropped.
 func (u unmaskHistory) with(s sumID) unmaskHistory {
 	if s.content == [32]byte{} || slices.Contains(u.sums, s) {
 		return u
@@ -224,9 +226,9 @@ func (u unmaskHistory) with(s sumID) unmaskHistory {
 // succeed.
 var errNotRecorded = errors.New("cannot record the round as unmasked")
 
-// markUnmasked adds a round to the job's history of unmasked rounds. Call it before sending the
-// secret shares that unmask the round's sum. It succeeds if called again with the same reply, so
-// the node may resend that reply.
+// markUnmasked records in the job's history that the node has helped to unmask a round. Call it
+// before sending the reply, whose secret shares unmask the round's sum. Calling it again with the
+// same reply succeeds, so the node may resend that reply.
 func (r *Records) markUnmasked(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	digest := sha256.Sum256(a.encode())

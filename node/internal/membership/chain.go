@@ -12,17 +12,18 @@ import (
 // chainEnd verifies the sequence of rosters in a coordinator's reply, and returns the last roster.
 // An unbroken chain of signatures must connect that roster to one of these starting points:
 //
-//   - the node's current roster (the held argument)
-//   - the signed record of a later restore of the federation from a backup
-//   - a later roster that is identified in the node owner's join token
+//   - the node's current roster (`held`)
+//   - a signed record that the federation has since been restored from a backup
+//   - a newer roster that is identified in the node owner's join token
 //
 // The caller must check the returned roster's certificates. If the reply has no rosters, the result
 // has version 0.
 func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, err error) {
 	trusted, linked := []audit.Roster{held}, true
 	if restored := restoredRoster(held, t); restored.Version > held.Version {
-		// The chain may start with the restored roster itself. A roster is accepted only if it is
-		// newer than a trusted one, so lower the version of the trusted copy by one.
+		// The reply may start with the restored roster itself. The loop below accepts only rosters
+		// that are newer than a trusted one. Decrement the trusted copy's version, so that the
+		// restored roster is accepted too.
 		restored.Version--
 		trusted[0] = restored
 	}
@@ -43,19 +44,21 @@ func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, 
 	return end, identity.BrokenChain(end.Version, held.Version)
 }
 
-// maxSkipped bounds the work of verifying a long chain of rosters. A roster may be signed by the
-// members of an earlier roster than its direct predecessor. At most this many rosters are searched
-// beyond the predecessor.
+// maxSkipped limits the work of verifying a long chain of rosters. A roster may be signed by the
+// members of its predecessor or of an older roster. Verification tries the predecessor and at most
+// this many older rosters.
 const maxSkipped = 8
 
 func followsAny(link audit.RosterLink, trusted []audit.Roster) bool {
 	return slices.ContainsFunc(trusted[max(0, len(trusted)-1-maxSkipped):], link.Follows)
 }
 
-// restoredRoster returns the roster with which the federation was restored from a backup, according
-// to the signed record in a coordinator's reply. The result has version 0 if the reply has no valid
-// record. The root key that signed the record may have been rotated since. However, it must not be
-// older than the root that certified the node's current roster (the held argument).
+// restoredRoster returns the roster that the federation had just after it was restored from a
+// backup. It reads the roster from the signed restore record in a coordinator's reply. The result
+// has version 0 if the reply has no valid record.
+//
+// The record must be signed by the root key that certified the node's current roster (`held`), or
+// by a newer root key.
 func restoredRoster(held audit.Roster, t reply) audit.Roster {
 	// The error is ignored, because most federations were never restored from a backup and the
 	// record is then empty.

@@ -33,9 +33,9 @@ type guard interface {
 	// statePrefix returns the prefix with which a job's saved strategy state must start.
 	statePrefix(job *Spec) []byte
 	compute(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error)
-	// settle is called after local training, with the training's error or nil. For a private job,
-	// it charges the privacy budget before the outcome is revealed. It returns the error that the
-	// node may report.
+	// settle is called after local training, and receives the training error, if any. For a private
+	// job, it charges the privacy budget before the node reveals whether training succeeded. It
+	// returns the error that the node may report.
 	settle(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error) error
 }
 

@@ -98,8 +98,8 @@ type Trainer struct {
 	// source is the snapshot of the table from which the current update was computed. It is cleared
 	// when Work returns.
 	source *store.Snapshot
-	// weightRows is the number of training rows in the current task's table, from which the weight
-	// of a masked update is derived. It is 0 if the rows were not counted.
+	// weightRows is the number of training rows in the current task's table, or 0 if they were not
+	// counted. It determines the weight of a masked update.
 	weightRows int64
 }
 
@@ -177,8 +177,9 @@ func (w *Trainer) Work(
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {
-		// The update is stored in the buffer of the model file. In an unmasked round the update is
-		// no longer needed, so the buffer can be recycled. A masked round still needs it.
+		// The update shares its buffer with the model file. Without secure aggregation, the update
+		// is no longer needed, so the buffer can be recycled. A masked round would still need the
+		// update.
 		memory.Reuse(w.file)
 	}
 	return nil
@@ -250,17 +251,17 @@ func (w *Trainer) computeOnce(
 }
 
 // minEvalRows is the minimum number of validation rows to read when a task evaluates only recent
-// rows. With a lower minimum, a node could almost never detect that a model is worse. With a higher
-// one, small nodes would have to evaluate on rows from long before a concept drift.
+// rows. With fewer rows, a node could almost never detect that a model is worse. Requiring more
+// would force small nodes to use old rows, possibly from long before a concept drift.
 const minEvalRows = 5
 
-// applyWindows restricts the rows that a task reads to its training and evaluation windows, which
-// select recent rows. The training window is widened, if necessary, to the job's minimum_examples.
-// An earlier check has confirmed that the table has that many rows.
+// applyWindows restricts a task to recent rows, as selected by its training window and its
+// evaluation window. If the training window has fewer rows than the job's minimum_examples setting,
+// it is widened. An earlier check has confirmed that the table has enough rows.
 //
-// Private jobs ignore the windows, because one row must not affect which other rows are read. If
-// the job is masked or the rows are protected, the windows are made coarser, so that no choice of
-// windows can isolate a single row.
+// Private jobs ignore both windows, because one row must not affect which other rows are read. If
+// the job is masked or the rows are protected, the windows' boundaries are rounded, so that no
+// choice of windows can isolate a single row.
 func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
 	train, evalWindow := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
 	if err := cmp.Or(train.Check(), evalWindow.Check()); err != nil {

@@ -35,8 +35,8 @@ type Client struct {
 	plainPolls    bool // copy of Options.PlainPolls
 	inlined       atomic.Pointer[inlineModel]
 	path          netPath
-	// probes tracks the goroutines that check whether a coordinator is alive. Each exits at the
-	// latest when its connection closes.
+	// probes tracks the goroutines that check whether a coordinator is alive. Closing a connection
+	// makes its goroutine exit.
 	probes sync.WaitGroup
 	// jitters counts the calls to Jitter. The count selects the next pseudo-random value.
 	jitters atomic.Uint64
@@ -125,8 +125,8 @@ func (c *Client) disconnectAll() {
 	c.disconnect(func(string) bool { return true })
 }
 
-// disconnectIfSilent closes the connection to an address if a liveness probe on that connection has
-// had no response. The likely cause is a router that has dropped the connection's state.
+// disconnectIfSilent closes the connection to an address if a liveness probe on that connection is
+// still unanswered. This usually means that a router has silently dropped the connection.
 func (c *Client) disconnectIfSilent(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -60,9 +60,9 @@ func (c Override) key() string {
 	return strings.TrimSpace(key)
 }
 
-// omits reports whether the override is a --set flag that changes a whole section without
-// mentioning the setting at path. The caller must have checked that the override applies to that
-// setting or to a section that contains it.
+// omits reports whether the override is a --set flag that changes a whole section of the experiment
+// without mentioning the given setting. The caller must have checked that the override applies to
+// that setting or to a section that contains it.
 func (c Override) omits(path string) bool {
 	_, value, _ := strings.Cut(c.Text, "=")
 	return c.Flag == "--set" && c.key() != path &&
@@ -71,7 +71,7 @@ func (c Override) omits(path string) bool {
 
 func (c Override) String() string { return fmt.Sprintf("%s %.80s", c.Flag, c.Text) }
 
-// overrides reports whether any override sets the given key.
+// overrides reports whether the command line overrides the setting with the given key.
 func (e *Source) overrides(key string) bool {
 	return slices.ContainsFunc(e.Overrides, func(c Override) bool { return c.key() == key })
 }
@@ -213,8 +213,9 @@ func UnknownName(name string) error {
 	return usererr.WithHint(fmt.Errorf("unknown experiment %.60q", name), suggest(name))
 }
 
-// suggest returns the hint for an unknown experiment name. The hint gives the closest built-in name
-// or, if none is close, the command that lists them. There are too many names to list in the hint.
+// suggest returns the hint for an unknown experiment name. The hint suggests the closest built-in
+// name. If no name is close, it gives the command that lists the built-in experiments, because
+// there are too many to show.
 func suggest(name string) string {
 	if best := nearest.Word(name, BuiltinNames()); best != "" {
 		return usererr.DidYouMean(best)

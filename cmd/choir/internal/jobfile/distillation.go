@@ -22,8 +22,9 @@ func SameFile(a, b string) bool {
 	return err == nil && other == nil && os.SameFile(x, y)
 }
 
-// readPublic adds to req the public rows on which a student is distilled from the pushed model. The
-// validation rows must already be in req.
+// readPublic reads the public rows for distillation and adds them to req. The rows are used to
+// train a student from the model given to choir model push. The validation rows must already be in
+// req.
 func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	if p.Public == "" && !p.WantsStudent {
 		return nil

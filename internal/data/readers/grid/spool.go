@@ -29,7 +29,7 @@ type Room struct {
 	Memory int64
 }
 
-// Bytes returns Memory or its default.
+// Bytes returns the memory limit in bytes: r.Memory if it is set, and a default otherwise.
 func (r Room) Bytes() int64 {
 	if r.Memory > 0 {
 		return r.Memory

@@ -36,7 +36,8 @@ func (p *Probe) AddMissing(words []string) { p.fields.missing = append(p.fields.
 // Unit returns the currency or per cent sign of the first amount that has one.
 func (p *Probe) Unit() string { return p.fields.numbers[0].unit }
 
-// Number rewrites an amount in Go's syntax, without its unit.
+// Number removes the unit from an amount, and returns the number in Go's syntax. For example,
+// "$1,249" becomes "1249".
 func (p *Probe) Number(text string) (string, error) { return p.fields.numbers[0].amount(text) }
 
 // LearnDateOrder infers the order of day and month from text, if the order is still unknown and the

@@ -37,8 +37,8 @@ func (p Parser) ReadText(
 	}, each)
 }
 
-// parseLabelled reads a line with a label, a tab and a text. The text argument is the index of the
-// text column.
+// parseLabelled parses a line of the form "label<TAB>text" into row. The last argument is the index
+// of the schema's text column.
 func (f *LineReader) parseLabelled(line []byte, row schemas.Row, text int) error {
 	label, rest, found := bytes.Cut(line, []byte{'\t'})
 	if !found {

@@ -13,11 +13,12 @@ import (
 
 // A feedback row holds the true outcome of a prediction, together with the FeedbackKey that
 // identifies the prediction. The feedback index maps each such key to the block that holds the row.
-// Index entries are called hints, because a lookup always checks that the block really contains the
-// row. The index can therefore lag behind a large transaction, and can be rebuilt.
+// Index entries are only hints: a lookup always checks that the block really contains the row. The
+// index may therefore be out of date after a large transaction, and can be rebuilt.
 //
-// DB.hintDrift detects such a lag by comparing two checksums. It is the sum of hintSum over the
-// index, minus the same sum over all feedback rows, so it is 0 when the index matches the rows.
+// Two checksums show whether the index is out of date. One is computed from the index and the other
+// from the feedback rows (see hintSum). DB.hintDrift is their difference, so it is 0 when the index
+// matches the rows.
 
 // FeedbackKey identifies a feedback row, which holds the true outcome of a prediction. It is a
 // digest of the prediction id and the row's position within the prediction. If the outcome consists
@@ -67,8 +68,8 @@ func (db *DB) hintFor(d FeedbackKey) (place uint64, err error) {
 	return place, err
 }
 
-// FindFeedback finds the feedback row with the given key. It reads the row's block into the rows
-// argument, unless that block is already loaded there. It returns the row's index in the block, or
+// FindFeedback finds the feedback row with the given key. It loads the row's block into the buffer
+// `rows`, unless the buffer already holds that block. It returns the row's index in the block, or
 // -1 if there is no such row. Call RepairFeedbackIndex first.
 func (tx *Tx) FindFeedback(key FeedbackKey, rows *Rows) (int, error) {
 	place, err := tx.db.hintFor(key)
@@ -92,8 +93,8 @@ func (tx *Tx) RepairFeedbackIndex() error { return tx.db.repairFeedbackIndex() }
 const maxDroppedHints = 512
 
 // dropHints schedules the given keys for removal from the feedback index when the transaction
-// commits. It ignores new keys once the transaction has maxDroppedHints index changes.
-// repairFeedbackIndex removes those keys later.
+// commits. Once the transaction has scheduled maxDroppedHints changes to the index, further keys
+// are left in the index. They are removed later by repairFeedbackIndex.
 func (tx *Tx) dropHints(answers ...FeedbackKey) {
 	for _, d := range answers {
 		if _, changed := tx.hints[d]; changed || len(tx.hints) < maxDroppedHints {
@@ -112,8 +113,8 @@ func (tx *Tx) dropHintsOf(b *Block) {
 	}
 }
 
-// hintDrift returns the amount by which the transaction's updates to the feedback index change that
-// index's checksum. The commit adds this amount to DB.hintDrift.
+// hintDrift returns how much the checksum of the feedback index will change when the transaction
+// commits. The commit adds this amount to DB.hintDrift.
 func (tx *Tx) hintDrift() (drift uint64, err error) {
 	for d, place := range tx.hints {
 		old, err := tx.db.hintFor(d)
@@ -213,8 +214,8 @@ type hintRepair struct {
 	damaged map[uint64]bool
 }
 
-// gather reads the feedback rows, and fills m.want with the index entries that this pass's range of
-// keys should have. It also records which blocks are damaged.
+// gather reads the feedback rows, and stores their correct index entries in m.want. It covers only
+// the range of keys that the current repair pass handles. It also records which blocks are damaged.
 func (m *hintRepair) gather(sn *Snapshot) error {
 	var rows Rows
 	m.damaged = map[uint64]bool{}

@@ -16,9 +16,9 @@ import (
 )
 
 // In a table without a key column, rows can be identified only by their values. An import into such
-// a table therefore compares values, and reports it if the file duplicates stored rows. If the
-// table gains a key column later, an import copies each key from the file to the stored row that
-// has the same values.
+// a table therefore compares the file's rows with the stored rows, and reports duplicates. The
+// table may gain a key column later. An import then copies each key from the file to the stored row
+// that has the same values.
 
 // Overlap selects what happens if a file without keys duplicates rows of an earlier import. The
 // empty value leaves the choice to the node's policy; the store itself treats it as OverlapAllow.
@@ -76,7 +76,8 @@ func checkOverlap(
 	return text + ", and are now stored twice" + hint, nil
 }
 
-// nameImports formats the newest three of the given imports for a message, and counts the rest.
+// nameImports describes the given imports for a message. It names the newest three, and gives only
+// the number of the others.
 func nameImports(all []*engine.ImportRecord) string {
 	const limit = 3
 	var names []string

@@ -1,15 +1,15 @@
-// Package overlap detects whether a file duplicates rows of earlier imports, for tables whose rows
-// have no keys. Equal rows alone are not evidence, because they are common in a table with only a
+// Package overlap detects whether a file duplicates rows of earlier imports, for tables that have
+// no key column. Equal rows alone do not prove this, because they are common in a table with only a
 // few categorical columns.
 //
-// It uses a statistical test instead. The file and an import are called the two sides of a
-// comparison. Consider the rows that occur exactly twice. If the sides are independent samples of
-// one population, the two copies are equally likely to be any two rows. The expected fraction of
-// such pairs with one copy on each side is therefore known, and a much larger fraction indicates an
-// overlap.
+// The package uses a statistical test instead. It combines the file with one import, and finds the
+// rows that occur exactly twice. If the file and the import are independent samples of one
+// population, the two copies fall at random positions. The test computes how often they would then
+// be split between the file and the import. If they are split much more often, the file overlaps
+// the import.
 //
-// If all rows are frequent, the test uses row order, because long sequences of varied rows do not
-// recur by chance.
+// If every row occurs many times, the test compares sequences of consecutive rows instead. Long
+// sequences of varied rows do not recur by chance.
 package overlap
 
 import (
@@ -35,13 +35,13 @@ type side struct {
 	window *window
 }
 
-// These constants are the positions of the fields in a sorter.Record that describes one row.
-// Records are sorted by the row's hash. Among equal hashes, the file's rows come first, followed by
-// those of each import.
+// These constants are the positions of the fields in the sorter.Record for one row. Records are
+// sorted by the row's hash. For equal hashes, rows of the new file sort before rows of earlier
+// imports.
 const (
 	wordHash = 0
-	// The high half of this field holds 32 more bits of the hash. The low half is the row's index
-	// in Finder.sides.
+	// The upper 32 bits of this field continue the row's hash. The lower 32 bits identify the file
+	// or import that the row came from, as an index into Finder.sides.
 	wordRest = 1
 	wordRef  = 2
 )
@@ -61,8 +61,9 @@ func (f *Finder) Close() {
 // File identifies the file in calls to Add. Imports are identified by their index, starting at 0.
 const File = -1
 
-// Add adds the next row of the file or of an import. The first argument is File or the import's
-// index. The ref argument identifies the row in the results of Pairs.
+// Add adds the next row of the file or of an import. The first argument is the import's index, or
+// the constant File for a row of the file. The last argument is a reference to the row, which
+// Finder.Pairs passes to its callback.
 func (f *Finder) Add(of int, h Hash, ref uint64) error {
 	s, number := &f.sides[of+1], uint64(of+1)
 	s.rows++
@@ -142,26 +143,26 @@ func chance(across, within, share float64) float64 {
 	return math.Exp(-surprise)
 }
 
-// tally holds the counts for comparing the file with one import. A "value" here is a distinct hash,
-// either of a row or of a window of consecutive rows. The file has a tally too, in which only the
-// fields within and repeated are used.
+// tally holds the counts for comparing the new file with one earlier import. It counts distinct
+// hashes, either of single rows or of sequences of consecutive rows. The file has a tally of its
+// own, which uses only the fields `within` and `repeated`.
 type tally struct {
-	// across counts the values that occur exactly once in the file and exactly once in the import.
+	// across is the number of hashes that occur exactly once in the file and exactly once in the
+	// import.
 	across float64
-	// within is used to count the values that occur twice in the file and never in the import, or
-	// the other way round. That count is the sum of this field in the file's tally and in the
-	// import's tally.
+	// The overlap test needs the number of hashes that occur twice in the file and never in the
+	// import, or vice versa. To get that number, add the `within` fields of the file's tally and
+	// the import's tally.
 	//
-	// The file's tally is shared by all imports, so it counts every value that occurs twice in the
-	// file. Each import's tally compensates by subtracting those of the values that also occur in
-	// that import.
+	// The file's tally is shared by all imports, so it counts every hash that occurs twice in the
+	// file. If such a hash also occurs in an import, that import's tally subtracts 1 to cancel it.
 	within float64
-	// repeated counts the values that occur more than once within the file or import that this
-	// tally belongs to.
+	// repeated is the number of hashes that occur more than once in this tally's own file or
+	// import.
 	repeated float64
-	values   float64 // values that occur in both the file and the import
-	// equal is the number of one-to-one matches between the file and the import. Each value
-	// contributes its count in the file or in the import, whichever is smaller.
+	values   float64 // number of hashes that occur in both the file and the import
+	// equal is the number of one-to-one matches between the file and the import. For example, a
+	// hash that occurs 3 times in the file and 2 times in the import gives 2 matches.
 	equal float64
 }
 
@@ -169,8 +170,8 @@ type tally struct {
 func (f *Finder) count(records *sorter.Sorter) ([]tally, error) {
 	tallies := make([]tally, len(f.sides))
 	var last sorter.Record
-	// n counts the current hash in the file or import whose records are being read. inFile is the
-	// count of the same hash in the file.
+	// n is how often the current hash has occurred in the file or import that is being read. inFile
+	// is how often that hash occurs in the file.
 	var n, inFile float64
 	end := func() {
 		side := uint32(last[wordRest])

@@ -10,9 +10,9 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// importLogName is the name under which a table stores its importlog.Record. The record is small
-// enough for the engine to keep it with the index of blocks, which is held in memory. Reading it
-// therefore needs no disk access, and writing it needs only the disk space that the engine has
+// importLogName is the name under which a table stores its importlog.Record. The record is small,
+// so the storage engine keeps it in the block index, which is held in memory. Reading the record
+// therefore needs no disk access. Writing it uses only disk space that the engine has already
 // reserved.
 const importLogName = engine.LocalPrefix + "imports"
 
@@ -89,9 +89,9 @@ func (t *Table) SaveImportLog(ctx context.Context, note func(*Tx)) error {
 	return tx.Commit()
 }
 
-// editImportLog applies the edit callback to the import log, and writes the log if it differs from
-// the stored one. It may differ even if the callback changes nothing, because the latest rejection
-// of a file may be recorded only in memory. The transaction must hold the edit lock.
+// editImportLog calls the given function to modify the import log, and saves the result if it
+// differs from the stored log. The two can differ even if the function changes nothing, because the
+// latest file rejection may not have been saved yet. The transaction must hold the edit lock.
 func (tx *Tx) editImportLog(edit func(*importlog.Record)) {
 	old, _ := tx.Value(importLogName)
 	r := tx.table.importLogFrom(old, tx.Base())
@@ -113,11 +113,12 @@ func (tx *Tx) LogFile(digest string) {
 	tx.editImportLog(func(r *importlog.Record) { r.TakeFile(tx.table.Now(), markOf(digest)) })
 }
 
-// LogIdleFile records in the import log that a file changed no rows. If the file has rows and is
-// identical to the previous file, it is logged as rejected with ImportedBefore.
+// LogIdleFile records in the import log that importing a file changed no rows. If the file has rows
+// and is identical to the previous file, it is logged as rejected, with the reason ImportedBefore.
 //
-// The digest of the previous file is taken from the log, because the table may have no import for
-// that file. A file leaves no import if it only replaced rows, or if its rows have expired.
+// The previous file's digest is read from the import log, because the table's list of imports may
+// not include that file. This happens if the file only replaced existing rows, or if its rows have
+// expired.
 func (tx *Tx) LogIdleFile(digest string, hasRows bool) {
 	tx.editImportLog(func(r *importlog.Record) {
 		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && !tx.IsDryRun() {

@@ -14,8 +14,8 @@ type maxShareView struct {
 	Share float64 `json:"share"`
 	Round uint64  `json:"round"` // the last round in which the node had this share
 	// Unknown is true if the node's share of the masked sum cannot be determined. This happens when
-	// the node has at least weight_cap rows and the sum is of a kind that weight_cap does not
-	// limit. Share is 1 in that case.
+	// the node's row count reaches the weight_cap setting, and the sum is one that weight_cap does
+	// not limit, such as a sum of evaluations. The Share field is then 1.
 	Unknown bool `json:"unknown,omitempty"`
 	// Left is true if the node dropped out of the round, so that the sum does not include its
 	// update.

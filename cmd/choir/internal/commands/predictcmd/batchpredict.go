@@ -152,10 +152,11 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 	return s, nil
 }
 
-// rememberedDialect returns the format options with which to read a data file, based on the options
-// of the files that were imported earlier. It never returns the zero value, because the file reader
-// takes that to mean that the table has no imports. The reader would then reject decimal commas,
-// even unambiguous ones.
+// rememberedDialect returns the format options for reading a data file. They are based on the
+// options of the files that were imported earlier.
+//
+// The result is never the zero value. Given zero options, the file reader would assume that the
+// table has no imports, and would reject even unambiguous decimal commas.
 func rememberedDialect(remembered *dialects.Dialect) *dialects.Dialect {
 	d := *cmp.Or(remembered, &dialects.Dialect{ArrowZones: true})
 	if d == (dialects.Dialect{}) {
@@ -239,7 +240,7 @@ type predictionWriter struct {
 	buffering bool
 
 	format         predictionfile.Format
-	last           batch               // the last batch, with only its file format (layout) kept
+	last           batch               // the last batch; only its layout field is set
 	predictions    scoring.Predictions // predictions for the last batch
 	pending        []byte              // output not yet written
 	pendingRows    int                 // number of rows in the pending output
