@@ -24,7 +24,7 @@ type Algorithm struct {
 	// Grid is the quantisation grid. If Adaptive is set, call GridOf to get the current round's
 	// grid instead.
 	Grid     codec.Grid
-	Adaptive bool // whether the grids change in each round; see At
+	Adaptive bool // true if the quantisation grids change in each round; see Algorithm.At
 	// Coarse is true if nodes send smaller, less detailed histograms to train a tree model.
 	Coarse bool
 	// Stochastic selects stochastic rounding, seeded by the node and the round, instead of rounding
@@ -39,14 +39,14 @@ type Algorithm struct {
 	// the settings for secure aggregation.
 	Privacy Privacy
 	Sparse  bool // whether zeros are omitted from encoded updates
-	// Recount is the number of rounds in each run of a recurring job, and 0 for other jobs. Some
-	// recommenders count how often items follow each other, and recompute those counts in the first
-	// round of every run.
+	// Recount is the number of rounds in each run of a recurring job, and 0 for other jobs. It is
+	// needed by recommenders that count how often items follow each other, because they count again
+	// in the first round of every run.
 	Recount uint64
-	// Began is the number of the last round before the current run started training. It is
-	// subtracted from a round number to find the round's position within the run.
+	// Began is the number of rounds that the job had before its current run started training.
+	// Subtracting it from a round number gives the round's position within the run.
 	Began uint64
-	First []float32 // initial parameters; if nil, Initial generates them
+	First []float32 // initial parameters; if nil, the Initial method generates them
 
 	// runningStats lists the parameters that hold running statistics, such as those of BatchNorm.
 	// It comes from Settings.Running.
@@ -58,8 +58,8 @@ type Algorithm struct {
 	explicit explicitSettings
 }
 
-// Initial returns the initial model parameters. t holds the statistics of the federation's rows,
-// and is nil if the examples do not come from a table.
+// Initial returns the initial model parameters. The argument `t` holds the column statistics of the
+// federation's rows. It is nil if the examples do not come from a table.
 func (a *Algorithm) Initial(t *schemas.Statistics, seed uint64) []float32 {
 	if a.First != nil {
 		return slices.Clone(a.First)
@@ -112,9 +112,9 @@ func (a *Algorithm) Check() error {
 	return nil
 }
 
-// checkLocalOptimiser returns an error if the total length of the local optimiser's steps cannot be
-// computed (see model.TrainConfig.Travel), as with adaptive optimisers. It is called by strategies
-// that divide a node's delta by that length.
+// checkLocalOptimiser returns an error if the local optimiser has no known total step length (see
+// model.TrainConfig.Travel). Adaptive optimisers have none. Strategies call this method if they
+// divide a node's delta by that length.
 func (a *Algorithm) checkLocalOptimiser(mu float64) error {
 	_, err := a.Local.Travel(1, mu)
 	return setting.In("local", err)
@@ -171,9 +171,9 @@ func (a *Algorithm) zeros(n int) [][]float32 {
 // FirstState returns the initial value of the state that the server keeps between rounds. All its
 // values are zero.
 //
-// The strategy's vectors come first. If the robust rule needs its own result from the previous
-// round, the state also stores that result, in grid units. This adds one state vector for each
-// vector of an update.
+// The state starts with the strategy's vectors. If the robust rule needs its result from the
+// previous round, that result follows, in units of the quantisation grid. It has as many vectors as
+// an update.
 func (a *Algorithm) FirstState() [][]float32 { return a.zeros(a.stateVectors()) }
 
 // stateVectors returns the number of vectors in the server's state.

@@ -20,8 +20,8 @@ type Rule interface {
 
 // RuleNeeds lists the inputs that a rule requires in addition to vectors and weights.
 type RuleNeeds struct {
-	Memory  bool // the rule's result from the previous round
-	Trusted bool // an update that the server computed from trusted examples
+	Memory  bool // true if the rule needs its own result from the previous round
+	Trusted bool // true if the rule needs an update that the server computed from trusted examples
 }
 
 // Combination is the input and output of a rule. Vectors holds the quantised vectors, sorted by
@@ -35,12 +35,12 @@ type Combination struct {
 	Trusted []int32   // the server's trusted update; nil unless RuleNeeds.Trusted is set
 	Seed    uint64    // random seed of this round, for randomised rules
 	Out     []float64 // the result, in grid units; initially zero
-	// Finer converts a length from units of Algorithm.Grid to units of this round's quantisation
-	// grid. It is the ratio of the two grids' step sizes, and 0 is treated as 1. The conversion is
-	// needed because the adaptive codec changes the grid in each round, whereas a rule's settings
-	// are always in units of Algorithm.Grid.
+	// Finer is the factor that converts a length from steps of Algorithm.Grid to steps of this
+	// round's quantisation grid. 0 is treated as 1. The factor is needed because a rule's settings
+	// always refer to Algorithm.Grid, whereas the adaptive codec changes the grid in each round.
 	Finer float64
 }
 
-// onGrid converts a length from units of Algorithm.Grid to units of this round's grid.
+// onGrid converts a length from steps of the configured quantisation grid (Algorithm.Grid) to steps
+// of this round's grid.
 func (c *Combination) onGrid(length float64) float64 { return float64(length * cmp.Or(c.Finer, 1)) }

@@ -79,7 +79,7 @@ func (h Head) Family(a Architecture) Family {
 	return family.Wrap(families.Part(slices.Concat(named[:1], a.Layers, named[1:])), nil)
 }
 
-// Spec is like Architecture.Spec but also applies this head.
+// Spec is like Architecture.Spec but also applies the output layer settings in h.
 func (h Head) Spec(a Architecture, input []int, outputs int, ids ...int) (Spec, error) {
 	if len(h.Quantiles) > 0 {
 		if err := losses.CheckQuantiles(h.Quantiles); err != nil {
@@ -132,8 +132,8 @@ func (h Head) checkInit(spec Spec) error {
 	return nil
 }
 
-// Initial returns the initial parameters of a network that was built with this head. t holds the
-// statistics of the training rows, and is nil if there is no schema.
+// Initial returns the initial parameters of a network that was built with this head. The argument
+// `t` holds the column statistics of the training rows. It is nil if there is no schema.
 func (h Head) Initial(n *Network, t *schemas.Statistics, seed uint64) []float32 {
 	params := n.Initial(seed)
 	if net := n.compiled.Net; h.Init == InitBaseRate && t != nil && net != nil && net.CheckBaseRate() == nil {

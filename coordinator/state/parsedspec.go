@@ -27,8 +27,9 @@ func (j *Job) parsedSpec() *parsedSpec {
 	return j.parsed
 }
 
-// Declared returns what the job's kind of model and its privacy settings support and require, such
-// as whether updates are masked. The result's type is internal to choir and may change.
+// Declared returns the job's capabilities and requirements, such as whether its updates are masked.
+// They follow from the kind of model and the privacy settings. The result's type is internal to
+// choir and may change.
 func (j *Job) Declared() jobspec.Declared { return j.parsedSpec().declared.Since(j.Began) }
 
 // task returns the job's kind of prediction task, such as classification or regression. The task

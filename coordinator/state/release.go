@@ -53,9 +53,9 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	spec := j.MustSpec()
 	model, ok := j.releasableModel(spec, c.Round)
 	spent := t.BudgetSpent(j)
-	// A private job may publish early if its nodes have spent their own privacy budgets. Nodes
-	// report this only to the leader, so it is not in the state. The leader therefore passes it in
-	// c.Spent.
+	// A private job may publish its model early if its nodes have used up their own privacy
+	// budgets. Nodes report this only to the leader, so the replicated state does not record it.
+	// The leader therefore includes the reason in the command (c.Spent).
 	if c.Spent != "" && j.Declared().Privacy.Protects() {
 		if err := checkText("reason", c.Spent, MaxReason); err != nil {
 			return err
@@ -210,8 +210,8 @@ func (t *transition) variantEvaluations(
 	return w.Evaluations, served, nil
 }
 
-// publicEvaluations returns the metrics of each variant on the job's public validation set, as
-// given in the command.
+// publicEvaluations reads each variant's metrics from a PublishRelease command. The metrics were
+// measured on the job's public validation set.
 func (t *transition) publicEvaluations(
 	labelTask task.Task, c *choirv1.PublishRelease,
 ) ([]Evaluation, error) {

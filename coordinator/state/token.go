@@ -72,8 +72,8 @@ type tokenUse struct {
 	time   int64 // time of the attempt, in Unix milliseconds
 }
 
-// useToken validates a token and binds it to the first name and key that use it. The fresh result
-// is false if the same name and key have used it before.
+// useToken validates a token and binds it to the first name and public key that use it. `fresh` is
+// false if the same name and key have used the token before.
 func (t *transition) useToken(u tokenUse) (fresh bool, err error) {
 	token, ok := t.Tokens[u.id]
 	switch {

@@ -19,7 +19,7 @@ type EarlierTerms struct {
 // pendingUpdate describes a change to a job that has been submitted but is not in effect yet. It
 // tracks which officers' approvals will be valid once the change takes effect.
 type pendingUpdate struct {
-	// covered is true if approvals of the job's current terms remain valid after the change.
+	// `covered` is true if the job's existing approvals remain valid after the change.
 	covered    bool
 	approvedBy []string
 }
@@ -73,7 +73,8 @@ func (r *builder) settleUpdate(j *Job, x *audit.UpdateSettled) {
 // Rounds formats the range of rounds for the HTML report.
 func (e *EarlierTerms) Rounds() string { return formatRange(e.FirstRound, e.LastRound) }
 
-// earlier returns the earlier terms of a job that differ from its latest terms.
+// earlier returns the previous versions of a job's terms. It omits versions that equal the latest
+// one.
 func (d detailLevel) earlier(j *Job) excerpt[*EarlierTerms] {
 	return newest(slices.DeleteFunc(slices.Clone(j.Earlier),
 		func(e *EarlierTerms) bool { return len(e.Terms.Changes(j.Terms)) == 0 }), d)

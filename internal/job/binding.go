@@ -53,8 +53,8 @@ func omitDefault[T comparable](value, fallback T) (kept T) {
 	return kept
 }
 
-// name returns a binding that validates the name of a job or a model and copies it to a JobSpec
-// field.
+// name returns a binding for the name of a job or a model. The binding validates the name and
+// copies it to a JobSpec field.
 func name(key string, value, field *string) binding {
 	return converted(value, field, func(v string) (string, error) {
 		if err := setting.CheckName(v); err != nil {
@@ -69,8 +69,8 @@ func percent(value *setting.Percent, field *uint32) binding {
 }
 
 // milliseconds returns a binding between a duration in a job file and a JobSpec field in
-// milliseconds. The duration must be between 0 and hi. The field is left empty if the duration
-// equals its default, which is given as fallback.
+// milliseconds. The duration must be between 0 and `hi`. If it equals the default (`fallback`), the
+// field is left empty.
 func milliseconds(
 	key string, value *time.Duration, field *uint64, fallback, hi time.Duration,
 ) binding {

@@ -29,8 +29,8 @@ type extendedSchema struct {
 	own, extended *schemas.Schema
 }
 
-// of returns the combination of a release's schema and its table's schema, which is the own
-// argument. It returns nil if the table's schema adds no columns or values to the release's.
+// of combines a release's schema with the schema of its table (`own`). It returns nil if the
+// table's schema adds no columns or values to the release's.
 func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -119,13 +119,13 @@ func (in inputs) without(drop func(Tensor) bool) inputs {
 	return rest
 }
 
-// readExtended parses a prediction's inputs a second time, with the columns and values that only
-// the table's schema has. It saves the result in p, so that later feedback can store a complete
-// row. The second pass is needed, for example, if the release ignored some inputs or replaced
-// values that it does not list.
+// readExtended parses a prediction's inputs a second time, now including the columns and values
+// that only the table's schema has. It saves the result in p, so that a complete row can be stored
+// when feedback arrives. This is needed, for example, if the release ignored some inputs or
+// replaced unknown values.
 //
-// The space argument must still hold the values that were parsed for the release. readExtended
-// returns an error if one of the table's additional columns has an invalid value.
+// The `space` buffer must still hold the values from the first parse. readExtended returns an error
+// if a column that only the table has contains an invalid value.
 func (s *Server) readExtended(
 	p *prediction, m *release, all, read inputs, warnings *predictor.Warnings, space *scratch,
 ) (err error) {
@@ -144,8 +144,9 @@ func (s *Server) readExtended(
 		if p.extendedRows, err = readRows(extended, all, warned.Add, again); err == nil {
 			p.extended, schema, rows, read, warnings, space = extended, extended, p.extendedRows, all, warned, again
 		} else if !further {
-			// The second parse failed, but the request has no inputs beyond those that the release
-			// read. Feedback can store the rows from the first parse, so ignore the error.
+			// Parsing with the extended schema failed, but the request has only inputs that the
+			// release has already parsed. Those parsed rows can be stored when feedback arrives, so
+			// ignore the error.
 			err = nil
 		}
 	}
@@ -159,8 +160,9 @@ func hasPart(columns []schemas.Column) bool {
 	return slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
-// storesMoreTexts reports whether there is a column whose full text is kept by the extended schema
-// (the release's schema combined with the table's), but is only hashed by the release's schema.
+// storesMoreTexts reports whether the extended schema keeps the full text of any column that the
+// release's schema only hashes. The extended schema is the release's schema combined with the
+// table's.
 func storesMoreTexts(extended, release *schemas.Schema) bool {
 	for i := range release.Columns {
 		if extended.Columns[i].KeepsText() && !release.Columns[i].KeepsText() {
@@ -175,8 +177,8 @@ func storesMoreTexts(extended, release *schemas.Schema) bool {
 func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schemas.Row) {
 	m := s.models()[p.model.Name]
 	if m == nil {
-		// The model is no longer being served. Use an empty release instead, because the code below
-		// needs only its caches of schema conversions.
+		// The model is no longer being served. An empty release is enough here, because the code
+		// below uses the release only to cache schema conversions.
 		m = new(release)
 	}
 	terms := m.toStore.between(p.model.Schema, own)
@@ -188,8 +190,9 @@ func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schema
 		row = terms.Convert(row)
 		if extended != nil {
 			for k, x := range extended.Convert(p.extendedRows[i]) {
-				// Prefer the value that was parsed with the extended schema, unless it is missing.
-				// This keeps a time that the server filled in because the request had none.
+				// Use the value from the extended schema unless it is missing. If the request had
+				// no time, the server filled one in during the first parse, and that time must be
+				// kept.
 				if !math.IsNaN(x) {
 					row[k] = x
 				}

@@ -16,8 +16,8 @@ type ProtocolAdopted struct{ Version uint32 }
 
 func (r *ProtocolAdopted) visit(v visitor) { v.uint32(&r.Version) }
 
-// errNewer advises the user to verify the log with a newer version of choir. It is wrapped by
-// errors about records that a later version may have written.
+// errNewer advises the user to verify the log with a newer version of choir. Other errors wrap it
+// if a record may have been written by a newer version.
 var errNewer = errors.New("verify it with a newer version of choir")
 
 func (h *history) adopt(r *ProtocolAdopted) error {

@@ -19,8 +19,9 @@ type Spending struct {
 	// Base is the epsilon of the rows that arrived on days not listed in Periods. It also applies
 	// to rows that arrive in the future.
 	Base float64
-	// Periods holds, in date order, the epsilon of the rows that jobs with a window have read.
-	// Several nodes may share this slice.
+	// Periods lists the ranges of days whose rows were read by jobs with a time window, in date
+	// order. Each range has the epsilon that its rows have spent. Several nodes may share this
+	// slice.
 	Periods []dp.Period
 }
 

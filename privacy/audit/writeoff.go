@@ -8,14 +8,13 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// checkNamed checks the list of nodes in a WrittenOff record. After a restore from a backup, such a
-// record charges privacy budget for rounds that may have run since the backup. From protocol
-// version 4 on, it must list every node that the job may invite.
+// checkNamed checks the list of nodes in a WrittenOff record. That record is written after a
+// restore from a backup, and charges privacy budget for rounds that may have been lost. From
+// protocol version 4 on, it must list every node that the job may invite.
 //
-// The audit log does not contain node labels, so it cannot show which nodes match a job's label
-// selector. For a job with a selector, the record may therefore omit a node that the job has never
-// charged. checkNamed remembers the omitted nodes, and checkExempt rejects later rounds that invite
-// them.
+// If the job selects nodes by label, this cannot be fully checked, because the audit log does not
+// contain node labels. The record may then omit a node that the job has never charged. checkNamed
+// remembers the omitted nodes, and checkExempt rejects later rounds that invite them.
 func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	if !protocol.NamedWriteOffs.In(h.protocol) {
 		return nil
@@ -39,20 +38,20 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	return nil
 }
 
-// wasInvited reports whether a node is known to match a private job's label selector, because the
-// job has already charged privacy budget to the node. It returns false for a node that has
-// re-enrolled, because re-enrolment can change labels. It also returns false for a node that took
-// over another node's rows, because the charges may have been inherited with those rows.
+// wasInvited reports whether a node is known to match a private job's label selector. A node is
+// known to match if the job has already charged privacy budget to it. There are two exceptions. A
+// node that has re-enrolled may have new labels. A node that took over another node's rows may only
+// have inherited the charges.
 func (h *history) wasInvited(job, node string) bool {
 	_, paid := h.ledger.Accounts[job].Paid[node]
 	return paid && !h.enrolledAgain[node] &&
 		!slices.ContainsFunc(h.ledger.Successions, func(s Succession) bool { return s.Node == node })
 }
 
-// checkExempt rejects a round that invites a node which was not charged after a restore from a
-// backup. The job's WrittenOff record charges privacy budget for rounds that may have run since the
-// backup, so the job must not use a node that the record omits. The restriction ends when the node
-// re-enrols.
+// checkExempt rejects a round that invites a node which is missing from the job's WrittenOff
+// record. That record is written after a restore from a backup, and charges privacy budget for
+// rounds that may have been lost. A node that is missing from it was not charged, so the job must
+// not use that node. The restriction ends when the node re-enrols.
 func (h *history) checkExempt(j *jobHistory, r *RoundOpened) error {
 	for _, node := range r.Cohort {
 		if was := j.exempt[node]; was != nil && was == h.nodes[node] {

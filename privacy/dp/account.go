@@ -3,21 +3,20 @@ package dp
 import "slices"
 
 // An Account records the privacy budget that the rows of one node have spent. Each row belongs to
-// one day. A row's total cost is the Base field, which applies to all days, plus the charges for
-// the row's day. The rows of different days are disjoint, so by parallel composition their costs do
-// not add up (McSherry 2009, "Privacy Integrated Queries", Theorem 4).
+// one day. A row's total cost is the sum of two parts: the cost in `Base`, which applies to all
+// days, and the charges for the row's own day. Different days have disjoint rows, so their costs do
+// not add up (parallel composition; McSherry 2009, "Privacy Integrated Queries", Theorem 4).
 //
-// Charges and budget checks use only integer arithmetic. Debit modifies an Account in place; all
-// other methods leave it unchanged. The zero value is an account with no spending.
+// Charges and budget checks use only integer arithmetic. Only the Debit method modifies an Account
+// in place. The zero value is an account with no spending.
 type Account struct {
 	// Base is the privacy cost that applies to every row, including the rows of future days.
 	Base Price `json:"base,omitzero"`
 	// Daily holds the privacy costs that apply only to the rows of certain days. It has one element
 	// for each distinct price, in order of first use.
 	Daily []Charge `json:"daily,omitempty"`
-	// First is the maximum privacy cost per row, over the job's whole lifetime, of the first job
-	// that charged this account. Affords uses it to choose the Rényi order at which all budget
-	// checks are made.
+	// First is a per-row privacy cost: the maximum total cost of the first job that charged this
+	// account. The Affords method uses it to choose the Rényi order for all budget checks.
 	First Price `json:"first,omitzero"`
 }
 
@@ -28,10 +27,9 @@ type Charge struct {
 	Times Counts `json:"times"`
 }
 
-// Begin prepares an account for a job, and must be called before Affords and Pay. The argument is
-// the job's maximum privacy cost per row over its whole lifetime. If the account's First field is
-// not set yet, Begin returns the account with that cost in First. Otherwise it returns the account
-// unchanged.
+// Begin returns the account prepared for a job. Call it before Affords and Pay. The argument is the
+// job's maximum privacy cost per row over the job's lifetime. For the account's first job, Begin
+// stores that cost in Account.First. For later jobs, it returns the account unchanged.
 func (a Account) Begin(whole Price) Account {
 	if a.First == (Price{}) {
 		a.First = whole
@@ -40,9 +38,10 @@ func (a Account) Begin(whole Price) Account {
 }
 
 // Pay returns a copy of the account in which the privacy cost p is charged n times to each day of
-// the window w. The zero Window means all days, so the cost is then added to Base. The account
-// stores each distinct price separately. To keep it small, pass the price of one round and the
-// number of rounds, rather than their product.
+// the window w. The zero Window means all days, and the cost is then added to Account.Base.
+//
+// The account grows with each distinct value of p. Pass the cost of one round as p and the number
+// of rounds as n, rather than a total cost.
 func (a Account) Pay(w Window, p Price, n int64) Account {
 	a = a.Clone()
 	a.Debit(w, &p, n)
@@ -71,8 +70,8 @@ func (a *Account) Debit(w Window, p *Price, n int64) {
 	}
 }
 
-// countsOf returns the counters of how often the price p was charged to each day. If the account
-// does not contain p yet, countsOf first adds it to a.Daily.
+// countsOf returns the per-day counters for the privacy cost p. Each counter holds the number of
+// times that p was charged to a day. If p is new to the account, countsOf first adds it to a.Daily.
 func (a *Account) countsOf(p *Price) *Counts {
 	i := 0
 	for i < len(a.Daily) && a.Daily[i].Price != *p {
@@ -93,7 +92,8 @@ func (a Account) Add(b Account) Account {
 // Max returns an account whose spending is at least that of both a and b. If one is an earlier
 // snapshot of the other, the result equals the later snapshot.
 func (a Account) Max(b Account) Account {
-	// Negative costs are invalid. Adding a zero price turns them into Infinite.
+	// Replace negative costs, which are invalid, with Infinite. Price.Add does this as a side
+	// effect, so add a zero Price.
 	a.Base, b.Base = a.Base.Add(Price{}), b.Base.Add(Price{})
 	for i := range a.Base {
 		a.Base[i] = max(a.Base[i], b.Base[i])
@@ -136,8 +136,9 @@ func (a Account) Most() Price {
 	return highest
 }
 
-// cost returns the privacy cost of n charges of c.Price at one Rényi order. Counters stop at
-// MostCount, so for that value of n the true number is unknown, and cost returns Infinite.
+// cost returns the privacy cost of n charges of c.Price at one Rényi order. It returns Infinite if
+// n equals MostCount. The counters saturate at that value, so the true number of charges is
+// unknown.
 func (c *Charge) cost(order int, n int64) int64 {
 	if n == MostCount {
 		return Infinite
@@ -158,11 +159,11 @@ func (a *Account) changeDays(w Window) []Day {
 }
 
 // Affords reports whether the privacy cost p can be charged to every day in the window without any
-// day exceeding the limit. The limit is a result of Budget.
+// day exceeding the limit. The limit must come from the Budget function.
 //
-// Affords always checks the same Rényi order, which is determined by the limit and the First field.
-// Because the order is fixed, the limit holds even if later jobs are chosen based on the results of
-// earlier jobs.
+// Affords always checks the same Rényi order, which is determined by the limit and a.First. Because
+// the order is fixed, the limit holds even if later jobs are chosen based on the results of earlier
+// jobs.
 func (a Account) Affords(w Window, p, limit Price) bool {
 	f := NewFilter(&limit)
 	return f.Admits(&a, w, &p)
@@ -176,8 +177,9 @@ func (f Filter) Admits(a *Account, w Window, p *Price) bool {
 		sum := add(add(a.Base[i], p[i]), daily)
 		return bounded(sum) && sum <= f.limit[i]
 	}
-	// First add up each price's highest charge on any day. No day has spent more than this sum, so
-	// the days need to be checked one by one only if the sum exceeds the limit.
+	// Start with a quick upper bound on any day's spending: for each price, take the day with the
+	// most charges, and add up these costs. Check the days one by one only if this bound exceeds
+	// the limit.
 	var peaks int64
 	for j := range a.Daily {
 		peaks = add(peaks, a.Daily[j].cost(i, a.Daily[j].Times.Most(w)))
@@ -197,9 +199,9 @@ type Period struct {
 	Epsilon float64
 }
 
-// Periods returns the epsilon that the rows of each range of days have spent, in chronological
-// order. It omits days that have no charges other than the Base cost, which applies to all days.
-// Each epsilon includes the Base cost, and is computed as in Price.Epsilon.
+// Periods returns the ranges of days that have been charged, in chronological order, with the
+// epsilon that their rows have spent. Each epsilon includes a.Base, the cost that applies to all
+// days, and is computed as in Price.Epsilon. Days with no other cost than a.Base are omitted.
 func (a Account) Periods(delta float64) (periods []Period) {
 	if len(a.Daily) == 0 {
 		return nil

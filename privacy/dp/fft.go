@@ -14,12 +14,13 @@ type fft struct {
 }
 
 // convolve returns the convolution of two non-negative vectors, and a bound on the sum of its
-// absolute errors. It convolves z = a+ib with itself; the imaginary part is then twice the result.
+// absolute errors. It convolves the complex vector z = a+ib with itself. The imaginary part of that
+// product is twice the convolution of a and b.
 //
-// Each level of a transform adds a relative L2 error of less than 10 * 2^-53 (Higham 2002,
-// "Accuracy and Stability of Numerical Algorithms", §24.1). The spectrum of z is bounded by the
-// total mass. The error of the forward transform therefore enters the result multiplied by the
-// total mass, and the error of the inverse transform multiplied by half of it.
+// The error bound is derived as follows. Each level of an FFT adds a relative L2 error of less than
+// 10 * 2^-53 (Higham 2002, "Accuracy and Stability of Numerical Algorithms", §24.1). The spectrum
+// of z is bounded by S, the sum of all elements of a and b. The forward transform's error is
+// therefore multiplied by S in the result, and the inverse transform's error by S/2.
 func (f *fft) convolve(a, b []float64) (c []float64, slack float64) {
 	c = make([]float64, len(a)+len(b)-1)
 	levels := max(bits.Len(uint(len(c)-1)), 1)
@@ -97,9 +98,9 @@ func (f *fft) prepare(levels int) []complex128 {
 	return f.scratch
 }
 
-// square replaces z by len(z) times its cyclic convolution with itself. It applies the forward
-// transform before each recursive call and the inverse transform after it, so no bit-reversal
-// permutation is needed.
+// square replaces z with the cyclic convolution of z with itself, multiplied by len(z). It applies
+// one level of the forward FFT before each recursive call, and one level of the inverse FFT
+// afterwards. This order avoids a bit-reversal permutation.
 func (f *fft) square(z []complex128, level int) {
 	if level == 0 {
 		sum, difference := z[0]+z[1], z[0]-z[1]

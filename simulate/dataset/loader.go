@@ -15,16 +15,18 @@ import (
 // Loader loads and caches data sets, so that experiments on the same data share one copy. It is
 // safe for concurrent use. The zero value is ready to use.
 type Loader struct {
-	// Schema reads the schema file of a tabular data set. If it is nil, the file is parsed as JSON.
+	// Schema is an optional function that reads the schema file of a tabular data set. By default,
+	// the file is parsed as JSON.
 	Schema func(path string) (*schemas.Schema, error)
 
-	// Encode replaces the texts in rows with their embedding vectors. It is only required if the
-	// schema names a text encoder, in which case Schema must fill in the encoder's digest and
-	// dimension. It must be safe for concurrent use.
+	// Encode replaces the texts in the rows with their embedding vectors. It is required only if
+	// the schema names a text encoder. In that case, the Loader.Schema function must fill in the
+	// encoder's digest and dimension. Encode must be safe for concurrent use.
 	Encode func(s *schemas.Schema, rows []schemas.Row) error
 
-	// Doubtful is called for each file that has skipped rows or validation warnings, such as
-	// numbers that may have been misread. It must be safe for concurrent use. It may be nil.
+	// Doubtful is an optional callback. It is called for each file that has skipped rows or
+	// validation warnings, such as numbers that may have been misread. It must be safe for
+	// concurrent use.
 	Doubtful func(path string, skipped validate.Skipped)
 
 	mu    sync.Mutex // guards the cache (the two fields below)
@@ -58,8 +60,8 @@ func (l *Loader) Load(s DataSettings, seed uint64) (*Dataset, error) {
 	return d.WithInputs(schemas.InputsStandard)
 }
 
-// LoadRows is like Load, but tabular data may lack features and statistics until WithInputs
-// computes them.
+// LoadRows is like Load, but may skip computing the features and statistics of tabular data. Call
+// Dataset.WithInputs to compute them.
 func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 	entry, err := s.find()
 	if err != nil {

@@ -70,9 +70,10 @@ var kinds = map[string]kindInfo{
 	}},
 }
 
-// defaultMinSize returns minSize, or the default minimum number of examples per node if minSize is
-// 0. The default is 10, as in Li et al. 2022, or a quarter of the mean number per node if that is
-// smaller. With a higher minimum, almost no random draw would succeed.
+// defaultMinSize returns the minimum number of examples per node, which is minSize unless that is
+// 0. The default is 10, as in Li et al. 2022. For small data sets, the default is lowered to a
+// quarter of the mean number of examples per node. Otherwise almost no random partition would reach
+// the minimum.
 func defaultMinSize(minSize, examples, nodes int) int {
 	if minSize != 0 {
 		return minSize

@@ -164,8 +164,9 @@ func layer(id releaseVersion, b binary, shared []file) ([]byte, error) {
 	return layer.Bytes(), err
 }
 
-// caCertificates returns the public CA certificates, which an https:// proxy needs. They come from a
-// pinned module, so that every machine builds the same image.
+// caCertificates returns the public CA certificates, which choir needs to connect to an HTTPS
+// proxy. They come from a Go module with a fixed version, so that every machine builds the same
+// image.
 func caCertificates() []byte {
 	all := []byte("# From Mozilla's NSS trust store. Licence: https://mozilla.org/MPL/2.0/\n")
 	for root := range bundle.Roots() {

@@ -100,8 +100,8 @@ func (r *refusals) add(index uint64, err error) {
 	r.last[index%uint64(len(r.last))] = refusal{index, err}
 }
 
-// of returns the error of the rejected command at a log index, or nil if it is no longer in the
-// buffer.
+// of returns the error with which the command at a log index was rejected. It returns nil if the
+// buffer has no error for that index.
 func (r *refusals) of(index uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -433,8 +433,9 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 		select {
 		case <-ctx.Done():
 			return
-		// Leadership has changed. Raft may have dropped the notification that leadership was lost
-		// in between, so always stop the running call of f before starting a new one.
+		// Leadership has changed. Always stop the running call of f before starting a new one. This
+		// replica may have lost and regained leadership, and Raft may have dropped the notification
+		// of the loss.
 		case <-r.Raft.LeaderCh():
 			stop()
 			stop = func() {}

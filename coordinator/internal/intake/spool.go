@@ -71,11 +71,11 @@ type partialUpload struct {
 	path           string
 	size, received int64
 	slowFrom       time.Time
-	// writer writes the incoming chunks to the file. It is nil while the node has no open stream
-	// for this upload.
+	// `writer` appends the incoming chunks to the upload's file. It is nil while the node has no
+	// open stream for this upload.
 	writer *spoolWriter
-	// expiry deletes an interrupted upload unless the node resumes it in time. It is nil while a
-	// stream is open.
+	// `expiry` is the timer that deletes an interrupted upload unless the node resumes it in time.
+	// It is nil while a stream is open.
 	expiry *time.Timer
 	// holders is the number of spooledEnvelope values that refer to this upload's file. The file
 	// must not be changed or deleted while any exist.
@@ -84,9 +84,9 @@ type partialUpload struct {
 	// spooledEnvelope refers to it.
 	removed bool
 
-	// The writing mutex is held during each write to the file. When a node resumes the upload on a
-	// new stream, the mutex ensures that the old stream cannot write after the new one has started.
-	// Lock it before spool.mu.
+	// `writing` is locked during each write to the file. When a node resumes the upload on a new
+	// stream, the lock ensures that the old stream cannot write after the new one has started.
+	// Acquire it before spool.mu.
 	writing sync.Mutex
 }
 

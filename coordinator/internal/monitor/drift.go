@@ -62,10 +62,10 @@ func (a *assessor) checkColumns() {
 // difference is assumed to be real. It is then shown only in the job's status.
 const outlierAlertDays = 30
 
-// watchedJobs returns the jobs for which outlier columns raise an alert, as a map from job name to
-// model name. These are the unfinished jobs, and the jobs that produced their model's newest
-// release. Masked and private jobs are omitted. So is any job whose model the nodes must not report
-// metrics about.
+// watchedJobs returns the jobs whose columns are checked for outlier alerts, as a map from job name
+// to model name. It includes unfinished jobs, and jobs that produced their model's newest release.
+// It omits masked and private jobs. It also omits a job if nodes must not report metrics for the
+// job's model.
 func (a *assessor) watchedJobs() map[string]string {
 	models := map[string]string{}
 	for name, j := range a.State.Jobs {

@@ -27,7 +27,8 @@ const (
 type Memory struct {
 	limit int64 // limit is the coordinator's memory in bytes, or 0 if it is unknown.
 	jobs  *jobCache
-	// steps tracks the bytes that are reserved for memory-intensive work in progress; see reserve.
+	// `steps` counts the bytes that are currently reserved for memory-intensive work; see
+	// Memory.reserve.
 	steps *semaphore.Weighted
 }
 
@@ -40,13 +41,13 @@ func newMemory(limit int64, jobs *jobCache) *Memory {
 // memoryNeed is the memory that a job needs on a coordinator.
 type memoryNeed struct {
 	bytes int64 // bytes is the memory that the job needs in addition to baseMemory.
-	// updates is the number of updates that are in memory at once. It is 0 if only their sum is
-	// kept.
+	// `updates` is the number of node updates that are in memory at once. It is 0 if the
+	// coordinator keeps only their sum.
 	updates int
 }
 
-// needOf estimates the memory that a job needs. The file argument is the size of the job's model
-// file, or 0 if unknown.
+// needOf estimates the memory that a job needs. `file` is the size of the job's model file, or 0 if
+// the size is unknown.
 func (m *Memory) needOf(p *ParsedJob, file int64) memoryNeed {
 	if p.Query != nil {
 		return memoryNeed{bytes: 2 * p.Query.Memory()}
@@ -81,8 +82,8 @@ func (m *Memory) checkNeed(n memoryNeed) error {
 }
 
 // Check returns the memory that a new job needs, and an error if this coordinator has too little.
-// The file argument is the size of the job's starting model, or 0 if it has none. Check accepts a
-// job that it cannot parse, because other checks reject such a job.
+// `file` is the size of the job's starting model, or 0 if there is none. Check returns no error for
+// a job that it cannot parse, because other checks reject such a job.
 func (m *Memory) Check(spec *choirv1.JobSpec, file int64) (bytes int64, err error) {
 	if spec == nil {
 		return 0, nil
@@ -117,9 +118,9 @@ func (m *Memory) isLarge(job string) bool {
 	return j != nil && m.jobNeed(j).bytes >= cacheMemory+4*memory.LargeBytes
 }
 
-// reserve reserves memory for a job's memory-intensive work, such as aggregating a round. It waits
-// while other jobs have reserved too much. Call the returned function when the work is done. It
-// frees the memory that was used and then releases the reservation.
+// reserve reserves memory for a job's memory-intensive work, such as aggregating a round. It blocks
+// until enough memory is available. Call the returned function when the work is done, to free the
+// memory and release the reservation.
 func (m *Memory) reserve(ctx context.Context, job string) (done func(), err error) {
 	j := m.jobs.state().Jobs[job]
 	// Small jobs reserve no memory, so they never wait for large jobs.
@@ -136,5 +137,5 @@ func (m *Memory) reserve(ctx context.Context, job string) (done func(), err erro
 	}, nil
 }
 
-// stepBudget returns the total memory that jobs can reserve with the reserve method.
+// stepBudget returns the total number of bytes that jobs can reserve for memory-intensive work.
 func (m *Memory) stepBudget() int64 { return max(m.limit-baseMemory, 0) }

@@ -100,9 +100,8 @@ func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
 	return p.forRound(r).ShapeOf(r.Kind, r.Number, len(r.Candidates))
 }
 
-// forRound returns the job's specification adjusted for round r. It applies the round's
-// quantisation step sizes and, in an evaluation round, the number of models that nodes compare row
-// by row.
+// forRound returns the job's specification adjusted for round r. It sets the round's quantisation
+// step sizes. For an evaluation round, it also sets the number of models that the nodes compare.
 func (p *ParsedJob) forRound(r *state.Round) jobspec.Job {
 	return p.WithSteps(r.Steps).WithReview(len(r.Reviewed), r.AgainstServed)
 }
@@ -115,7 +114,8 @@ func (p *ParsedJob) firstModel(t *schemas.Statistics, given *model.Model) *model
 // variants returns the names of the variants that a release of the job has.
 func (p *ParsedJob) variants() []string { return p.Declared.Variants(p.spec) }
 
-// PerUpdate reports whether a round's batches hold individual updates instead of their sum.
+// PerUpdate reports whether the coordinators must keep each update of a round separately. Otherwise
+// they keep only the sum of each batch of updates.
 func (p *ParsedJob) PerUpdate(r *state.Round) bool {
 	return r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && p.Each()
 }

@@ -24,7 +24,8 @@ func (c *Column) named() bool { return c.Kind == ID && (c.Hashed || len(c.Catego
 // 2,000.
 const OwnerHashes = 1e15
 
-// wide reports whether the column is a hashed owner column with the full range of OwnerHashes.
+// wide reports whether the column holds hashed owner ids and uses the full hash range, up to
+// OwnerHashes.
 func (c *Column) wide() bool { return c.Hashed && c.Owner && c.Max == OwnerHashes }
 
 // idOf returns the number that encodes a string id: its position in the list, or its hash. The hash
@@ -61,8 +62,8 @@ func (c *Column) listed(text string) int {
 	return i
 }
 
-// indexOf is a faster slices.Index for catalogue codes. These usually have the same length and
-// prefix, so it compares the last byte first.
+// indexOf is like slices.Index but faster for ids such as product codes. Such ids usually have the
+// same length and prefix, so indexOf compares the last byte first.
 func indexOf(words []string, text string) int {
 	last := len(text) - 1
 	for i, word := range words {
@@ -102,9 +103,9 @@ func (c *Column) checkWords() error {
 	return nil
 }
 
-// numbered converts the string ids in v to their numbers if c is a history column, which lists the
-// ids of earlier rows. It returns v unchanged for other columns, and if the ids are not strings.
-// The callback receives unknown ids, as described for ReadInputs.
+// numbered converts the string ids in a history column to their numbers. (A history column lists
+// ids from earlier rows.) It returns v unchanged if c is not a history column, or if its ids are
+// not strings. Unknown ids are passed to the `unseen` callback; see ReadInputs.
 func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) {
 	if !c.gathered() || !s.Columns[s.column(c.Of)].named() {
 		return v, nil
@@ -136,8 +137,8 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	return out, nil
 }
 
-// names splits the value of row k, which is a list or a string, into string ids. The second
-// argument is the column that lists these ids. It is needed to recognise ids that contain spaces.
+// names splits the value of row k, which is a list or a string, into string ids. It uses the ids
+// listed in the column `of` to recognise ids that contain spaces.
 func (v *Values) names(k int, of *Column) ([]string, error) {
 	var value any = v.text(k)
 	if v.Mixed != nil && v.Mixed[k] != nil {
@@ -148,8 +149,8 @@ func (v *Values) names(k int, of *Column) ([]string, error) {
 	})
 }
 
-// HashOwner returns the hash of id in a hashed owner column with the range 1 to [OwnerHashes]. It
-// returns NaN for an empty id.
+// HashOwner returns the value that a hashed owner column stores for an id. The result is between 1
+// and [OwnerHashes], or NaN if the id is empty.
 func HashOwner(id string) float64 {
 	var value [1]float64
 	column := Column{Kind: ID, Hashed: true, Owner: true, Min: 1, Max: OwnerHashes}

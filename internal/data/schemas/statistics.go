@@ -15,18 +15,18 @@ import (
 // and can be added exactly across any number of nodes.
 const StatGrid = 1 << 22
 
-// StatLen returns the number of integers in a node's statistics. Each column except the label
-// contributes, in order:
+// StatLen returns the number of integers in the statistics of a node. The columns other than the
+// label come first, in order. The integers for each kind of column are:
 //
-//   - numeric: four (count, count at the minimum, sum, sum of squares)
+//   - numeric: the count, the count of values at the minimum, the sum and the sum of squares
 //   - category: one count per category
-//   - boolean: two (count, count of true)
+//   - boolean: the count, and the count of true values
 //   - text with an encoder: a count and a vector, which Collect leaves at 0
-//   - ids and times: none, because they are not standardised
+//   - id or time: none, because these are not standardised
 //
-// The label's statistics follow if it is numeric or boolean; otherwise only its count follows. With
-// piecewise inputs or bins, there are also the class counts of a category label and a histogram of
-// each numeric column.
+// The label comes next. A numeric or boolean label has the integers listed above, and any other
+// label has only a count. Piecewise and binned inputs add the class counts of a category label, and
+// a histogram of each numeric column.
 func (s *Schema) StatLen() int { return s.standardLen() + s.classLen() + s.histogramsLen() }
 
 func (s *Schema) standardLen() int {
@@ -121,18 +121,18 @@ type Statistics struct {
 }
 
 type columnStats struct {
-	low, span float64   // numeric: start and width of the transformed range
-	mean, std float64   // numeric: mean and standard deviation of the value scaled to [0, 1]
-	zeros     float64   // numeric: fraction of values at the minimum
-	midMean   float64   // numeric: mean and standard deviation of the values above the minimum
+	low, span float64   // for a numeric column: start and width of its range, after any transform
+	mean, std float64   // for a numeric column: mean and standard deviation after scaling to [0, 1]
+	zeros     float64   // for a numeric column: fraction of values that equal the minimum
+	midMean   float64   // for a numeric column: mean of the values above the minimum
 	midStd    float64   //
-	shares    []float64 // category: fraction of each category; boolean: fraction of true
-	pixel     bool      // numeric: whether this is an image pixel, which is not standardised
+	shares    []float64 // fraction of rows in each category, or fraction of true in a boolean column
+	pixel     bool      // true if the column is an image pixel, which is not standardised
 	values    int64     // number of rows in which the value is not missing
-	pieces    *Pieces   // numeric: the quantile bins or ramps; nil for standard inputs
-	centre    []float32 // text with an encoder: the mean embedding; nil if there is no centring
-	// gap is an imported model's own replacement for a missing value, used with raw inputs. If it
-	// is nil, the default imputed value is used.
+	pieces    *Pieces   // for a numeric column: its quantile boundaries; nil for standard inputs
+	centre    []float32 // for an encoded text column: mean embedding; nil if it is not centred
+	// `gap` is the value with which an imported model replaces a missing input. It applies only to
+	// raw inputs. If it is nil, the default fill value is used.
 	gap *float32
 }
 
@@ -284,15 +284,16 @@ func checkNumeric(sums []int64) error {
 	return nil
 }
 
-// resolution is the smallest variance that the fixed-point sums can represent. A value and its
-// square are each off by at most half a unit, so the variance is off by at most 1.5 units: 0.5 from
-// the square and 2·mean·0.5 ≤ 1 from the mean.
+// resolution is the smallest variance that the fixed-point sums can distinguish from rounding
+// error. Each value and each square has an error of at most 0.5 units. The variance is mean(x²) -
+// mean(x)². Its first term has an error of at most 0.5 units, and its second term of at most
+// 2·mean·0.5 ≤ 1 unit.
 const resolution = 1.5 / StatGrid
 
-// numericStatistics computes the mean and standard deviation for standardising a column. If the
-// variance is below the resolution, there are two cases. A constant column gets a standard
-// deviation of 1, so that it standardises to zero. A column whose declared range is far too wide
-// gets the smallest standard deviation that is not rounding noise.
+// numericStatistics computes the mean and standard deviation for standardising a column. A constant
+// column gets a standard deviation of 1, so that it standardises to zero. For other columns, the
+// variance is raised to at least `resolution`, because a smaller variance is rounding noise. This
+// happens if a column's declared range is far too wide.
 func numericStatistics(sums []int64) columnStats {
 	n := float64(max(sums[0], 1))
 	above := float64(max(sums[0]-sums[1], 1))
@@ -311,10 +312,12 @@ func numericStatistics(sums []int64) columnStats {
 // Schema returns the schema that the statistics belong to.
 func (t *Statistics) Schema() *Schema { return t.schema }
 
-// Encode returns the canonical encoding of the statistics. Version 1, for standard inputs, holds
-// only the sums. Version 2, for other inputs, adds the name of the inputs and the edges of the bins
-// or ramps, which replace the histograms. Version 3 adds a model's own fill values for missing
-// inputs.
+// Encode returns the canonical encoding of the statistics. The format has three versions:
+//
+//   - Version 1 is for standard inputs, and holds only the sums.
+//   - Version 2 is for other input encodings. It adds the name of the input encoding, and stores
+//     quantile boundaries instead of histograms.
+//   - Version 3 also stores the values with which a model replaces missing inputs.
 func (t *Statistics) Encode() []byte {
 	var w canon.Writer
 	switch {
@@ -337,7 +340,8 @@ func (t *Statistics) Encode() []byte {
 }
 
 // DecodeStatistics decodes the output of [Statistics.Encode] for the same schema. The result uses
-// the inputs named in the encoding, regardless of the inputs of s.
+// the input encoding (see [Schema.WithInputs]) that is recorded in the data, even if s has a
+// different one.
 func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	r, inputs := canon.NewReader(b), ""
 	v := r.Uint()
@@ -432,8 +436,8 @@ func (t *Statistics) Standardisation(i int) (shift, scale float64) {
 	return low + cs.mean*width, 1 / (width * cs.std)
 }
 
-// features writes one column's features for all rows to x, whose row stride is width. The column's
-// values are row[from:from+n].
+// features writes one column's features for all rows to x. `width` is the row stride of x. In each
+// input row, the column's values are row[from:from+n].
 func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32, width int) {
 	switch c.Kind {
 	case Image:
@@ -499,9 +503,9 @@ func (t *Statistics) RowLabels(rows []Row, y []float32) {
 	}
 }
 
-// TargetScale returns the parameters with which Value undoes the standardisation of a label:
-// y·scale + shift. For a LongTail label, Value then applies the inverse of log(1+x), unless the
-// inputs are raw.
+// TargetScale returns the shift and scale that convert a standardised label y back to y·scale +
+// shift. The Value method uses them. For a LongTail label, that method also inverts log(1+x),
+// unless the schema uses raw inputs.
 func (t *Statistics) TargetScale() (shift, scale float64) {
 	cs := &t.target
 	return cs.low + float64(cs.mean*cs.span), cs.std * cs.span
@@ -520,17 +524,20 @@ func (t *Statistics) Value(y float32) float64 {
 }
 
 // Synthetic draws n rows of features, sampling each column independently from its marginal
-// distribution. It uses only the federated sums, never a private row.
+// distribution. It uses only the summed statistics, never a private row.
 //
-// A number is at its minimum with the observed probability. Otherwise it is drawn from a normal
-// distribution with the mean and standard deviation of the other values, and clamped to its range.
-// Categories and booleans follow their observed frequencies. Ids have no statistics and are drawn
-// uniformly, independently for each position of a text or sequence. With piecewise inputs or bins,
-// numbers follow their quantiles, and values may be missing.
+//   - A numeric column takes its minimum value as often as it does in the real data. Other values
+//     are drawn from a normal distribution fitted to the values above the minimum, and clamped to
+//     the column's range.
+//   - With piecewise or binned inputs, numeric columns follow their quantiles instead, and values
+//     may be missing.
+//   - Categories and booleans follow their observed frequencies.
+//   - Ids have no statistics and are drawn uniformly, independently for each position of a text or
+//     sequence.
 //
-// Clamping the normal distribution slightly changes the moments of a skewed column: in the built-in
-// data, by a tenth of a standard deviation for the two rate columns and by less for all others. A
-// Beta distribution with the exact moments did not improve distilled students.
+// Clamping slightly changes the moments of a skewed column. In the built-in data, the change is at
+// most a tenth of a standard deviation. Using a Beta distribution with the exact moments did not
+// improve distilled students.
 func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
 	rng := rand.New(rand.NewPCG(seed, 0x73796e7468))
 	width := t.schema.Features()

@@ -44,9 +44,9 @@ func (c *Column) Amount(line int, text string) {
 // ID records the raw text of an id, a key or a row owner.
 func (c *Column) ID(line int, text string) { c.ids.observe(line, text) }
 
-// CheckColumn returns the warnings about a column and updates the review's Notes. Call it after the
-// column's last value. The asIs argument is true if the user has confirmed that the file is
-// correct. Later files that resemble it are then accepted too.
+// CheckColumn returns the warnings about a column and updates r.Notes. Call it after the column's
+// last value. `asIs` is true if the user has confirmed that the file is correct. In that case,
+// similar files are also accepted in future.
 func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) {
 	past := r.Past[name]
 	if past == nil {
@@ -61,8 +61,8 @@ func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) 
 	emptied := past.checkEmptied(c, r.Open)
 	note.Void = emptied != nil && asIs
 	switch warning = cmp.Or(warning, emptied, past.checkExtreme(&c.magnitudes)); {
-	// Report only this warning. It also explains any sudden change in the scale of the numbers, so
-	// a second warning is not needed.
+	// A warning was already found. It also explains any sudden change in the scale of the numbers,
+	// so do not warn about that change separately.
 	case warning != nil:
 	case jump == nil:
 		warning = past.checkTooSmall(&c.magnitudes)

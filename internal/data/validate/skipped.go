@@ -7,10 +7,12 @@ type Skipped struct {
 	Rows  int      `json:"rows"`            // number of skipped bad rows
 	First []string `json:"first,omitempty"` // the first five errors, with file, line and column
 
-	// These four fields are set only if the schema has Grow set. NoOutcome counts the rows that
-	// were skipped because they have no label yet. NoOwner counts those skipped because they lack a
-	// required row owner. Further lists the file's columns that are not in the schema. Absent lists
-	// the optional columns that the file lacks.
+	// The next four fields are set only if the schema can grow (Schema.Grow):
+	//
+	//   - `NoOutcome` counts the rows that were skipped because they have no label yet.
+	//   - `NoOwner` counts the rows that were skipped because they lack a required row owner.
+	//   - `Further` lists the file's columns that are not in the schema.
+	//   - `Absent` lists the optional columns that the file lacks.
 	NoOutcome int      `json:"no_outcome,omitempty"`
 	NoOwner   int      `json:"no_owner,omitempty"`
 	Further   []string `json:"further_columns,omitempty"`
@@ -29,7 +31,7 @@ type Skipped struct {
 	// Notes describes how they have changed.
 	Dialect *dialects.Dialect `json:"-"`
 	Notes   []string          `json:"notes,omitempty"`
-	// Zone is the time zone that was used instead of the schema's zone, which happens only if
-	// parse.Config.SetsZone is true. It is empty if the zone was not replaced.
+	// Zone is the time zone that replaced the schema's zone for this file, or "" if none did. The
+	// zone can be replaced only if parse.Config.SetsZone is true.
 	Zone string `json:"-"`
 }

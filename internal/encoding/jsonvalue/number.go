@@ -35,7 +35,7 @@ func MayBeRounded(v any) bool {
 	return IsInexactInteger(x)
 }
 
-// Value decodes a JSON value or nested list without rounding large integers.
+// Value decodes a JSON value, which may be a nested list, without rounding large integers.
 func Value(text []byte) (v any, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
@@ -56,8 +56,8 @@ func convertNumbers(v any) any {
 	return v
 }
 
-// Next decodes the value that follows an object key, without rounding large integers. The text
-// argument must be the complete JSON input that the decoder is reading.
+// Next decodes the value that follows an object key, without rounding large integers. `text` must
+// be the complete JSON input that the decoder is reading.
 func Next(d *json.Decoder, text []byte) (v any, err error) {
 	from := d.InputOffset()
 	if err := d.Decode(&v); err != nil || !MayBeRounded(v) {

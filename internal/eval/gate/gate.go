@@ -28,22 +28,23 @@ const (
 	million = 1_000_000
 
 	lossFactor = 5
-	// The quality gate limits how far a variant's predictions may be from the full model's (see
-	// Distance). The limit is the variant's gate value times one of these factors. copyFactor is
-	// for int8 and pruned variants, which are approximate copies of the full model. studentFactor
-	// is larger, because a student is trained separately and makes errors of its own.
+	// copyFactor and studentFactor limit how far a variant's predictions may be from the full
+	// model's (see Distance). The limit is the factor times the variant's quality gate. copyFactor
+	// applies to int8 and pruned variants, which are approximate copies of the full model.
+	// studentFactor is larger, because a student is trained separately and makes errors of its own.
 	copyFactor, studentFactor = 5, 10
 
-	// The quality gate limits a variant's increase in cross entropy to a fraction of the full
-	// model's loss. If that loss is below minReferenceLoss (in millionths of a nat), the fraction
-	// is taken of minReferenceLoss instead. The reason is that a loss of almost 0 can double
-	// without any noticeable change in the predictions.
+	// minReferenceLoss is a lower bound on the full model's loss in the cross entropy check, in
+	// millionths of a nat. The quality gate limits a variant's increase in cross entropy to a
+	// fraction of that loss. Without the bound, the gate would be too strict: a loss of almost 0
+	// can double without any noticeable change in the predictions.
 	minReferenceLoss = 50_000
 	// lossAllowance is an additional tolerance for a variant's total loss over all rows, in nats.
-	// It keeps a good variant from failing the quality gate by chance. Suppose that a variant
-	// predicts the true probabilities. The chance that its total loss is 3 nats above another
-	// model's is then at most e^-3, or 5%, for any number of rows. This follows from Markov's
-	// inequality for the likelihood ratio.
+	// It keeps a good variant from failing the quality gate by chance.
+	//
+	// Suppose that a variant predicts the true probabilities. The probability that its total loss
+	// exceeds another model's by 3 nats is then at most e^-3, or 5%, for any number of rows. This
+	// follows from applying Markov's inequality to the likelihood ratio.
 	lossAllowance = 3
 )
 

@@ -7,17 +7,15 @@ import (
 )
 
 const (
-	// minPublishedBandRows is the minimum number of rows whose losses may be published as one sum.
-	// Losses are summed by row age (see Bands), and an age band with fewer rows is merged with
-	// others. The minimum does not apply if only one band has rows.
+	// minPublishedBandRows is the minimum number of rows in a published age band. A band with fewer
+	// rows is merged with other bands. The minimum does not apply if only one band has rows.
 	minPublishedBandRows = 10
 
 	// squareBits is the maximum number of bits in a model's sum of squared losses over all rows.
 	// The limit ensures that adding eval.Moments values cannot overflow.
 	squareBits = 56
 	// minExponent and maxExponent are the limits of Review.Exponent, which sets the unit of the
-	// aggregated losses. At minExponent, the aggregated sums keep the full precision of the sums
-	// that the nodes sent.
+	// aggregated losses. At minExponent, aggregation loses no precision.
 	minExponent, maxExponent = eval.GridBits - fractionBits, 32
 )
 
@@ -78,8 +76,8 @@ func (t *totals) exponent() int32 {
 	for i := range t.gains {
 		bits = max(bits, t.gains[i].squares.BitLen())
 	}
-	// excess is the number of bits by which the largest sum of squares would exceed its limit
-	// (squareBits) if the exponent were 0. Raising the exponent by 1 removes two bits.
+	// With an exponent of 0, the largest sum of squares would be `excess` bits longer than the
+	// limit (squareBits). Each increase of the exponent by 1 shortens it by two bits.
 	excess := bits - (2*fractionBits - eval.GridBits) - squareBits
 	return int32(max((excess+1)>>1, minExponent))
 }

@@ -11,10 +11,9 @@ const (
 	// voteZScore is the significance threshold, in standard errors, for a node to report that a new
 	// model is worse than the served model on the node's own rows.
 	voteZScore = 2
-	// In a masked job, minMaskedBandRows is the minimum number of rows whose losses a node sends as
-	// one sum. A node sums its losses by row age (see Bands). With fewer rows in a band, the sum
-	// and the sum of squares would reveal each row's loss. A higher minimum would leave small nodes
-	// with too few bands.
+	// minMaskedBandRows is the minimum number of rows in an age band that a node reports in a
+	// masked job. With fewer rows, the band's sum and sum of squares would reveal each row's loss.
+	// A higher minimum would leave small nodes with too few bands.
 	minMaskedBandRows = 3
 )
 
@@ -36,10 +35,10 @@ type NodeReview struct {
 	Columns []int64
 }
 
-// Scalars encodes the review as the list of integers that the node sends. The masked argument is
-// true for a job with secure aggregation. Age bands with too few rows are then merged into older
-// bands, because masking alone would not hide those rows' losses. A coordinator sees a sum over
-// only a few nodes, and all rows in a narrow band could come from the largest of those nodes.
+// Scalars encodes the review as the list of integers that the node sends. If the job uses secure
+// aggregation (`masked` is true), age bands with too few rows are merged into older bands. Masking
+// alone would not hide the losses of those rows, because all rows in a band of the summed result
+// could come from one node.
 func (o *NodeReview) Scalars(masked bool) []int64 {
 	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)),
 		gains: make([]gainTotals, len(o.Gains)), columns: make([]big.Int, len(o.Columns))}
@@ -91,11 +90,10 @@ func (e *bigMoments) set(t eval.Sample) {
 	}
 }
 
-// mergeThinBands merges age bands (groups of rows of similar age) that have too few rows. Starting
-// with the newest band, it adds each band to the next older one until the callback reports that the
-// sum has enough rows. If too few rows are left at the oldest end, the nearest band that had enough
-// is merged into them. Rows only ever move to older bands, so a band never contains rows that are
-// too old for it.
+// mergeThinBands merges age bands (groups of rows of similar age) that have too few rows. It starts
+// with the newest band, and adds each band to the next older one until the `enough` callback
+// returns true. If the oldest band still has too few rows, the nearest newer band is added to it.
+// Rows move only to older bands, so a band never contains rows that are too old for it.
 func mergeThinBands[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
 	var none, carried T
 	kept, oldest := -1, -1

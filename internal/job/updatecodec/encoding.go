@@ -1,17 +1,18 @@
-// Package updatecodec encodes updates as bytes on a node, and adds them up on the coordinators.
-// Everything that leaves a node in a round passes through it: statistics, deltas, counts and
-// evaluations. It works on integer vectors and does not depend on layers or labels. Secure
-// aggregation needs a range for every number in an evaluation, and the package gets these ranges
-// from the job's task.
+// Package updatecodec encodes updates as bytes on a node, and adds them up on the coordinators. It
+// handles everything that a node sends in a round: statistics, deltas, counts and evaluations. It
+// works on integer vectors and does not depend on layers or labels. For secure aggregation, it gets
+// the range of each evaluation result from the job's prediction task.
 //
 //	payload, err := updatecodec.Of(shape).Encode(header, u) // on a node, unmasked
 //	pending, err := round.NewPending(u, seed)               // masked, before the node has a group
 //	payload, err := pending.Encode(header, session, sharers)
 //
-// Coordinators add up both kinds of payload with an Adder, which comes from Plain or from
-// Round.Masked. The latter also unmasks the sum. Both produce a fedavg.Sum. Round.Unmasked computes
-// a bit-identical sum without any masking. With the adaptive codec, masked vectors are rotated and
-// quantised, and Round.NextSteps chooses the quantisation steps.
+// Coordinators add up payloads with an Adder, which produces a fedavg.Sum. Plain returns an Adder
+// for unmasked payloads. Round.Masked returns an Adder for masked payloads, which also unmasks
+// their sum. Round.Unmasked computes a bit-identical sum without any masking.
+//
+// With the adaptive codec, masked vectors are rotated and quantised. Round.NextSteps chooses the
+// quantisation step sizes.
 package updatecodec
 
 import (

@@ -26,12 +26,12 @@ func Coarse(rows int64) int64 {
 	return (rows + step - 1) / step * step
 }
 
-// Next returns the rounded weight that a node publishes instead of its number of rows. The last
-// argument is the weight that it published before, or 0 if there was none.
+// Next returns the rounded weight that a node publishes instead of its number of rows. `last` is
+// the weight that the node published before, or 0 if there was none.
 //
 // The weight rises as soon as the number of rows exceeds it. It falls only if the new weight would
-// be less than half the previous one. Without this hysteresis, a node near a rounding boundary
-// would reveal each time that one customer's rows are added or removed.
+// be less than half the previous one. Without this hysteresis, the weight of a node near a rounding
+// boundary would reveal whenever one customer's rows are added or removed.
 func Next(last, rows int64) int64 {
 	if now := Coarse(rows); now > last || 2*now < last {
 		return now

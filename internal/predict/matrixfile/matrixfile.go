@@ -24,8 +24,9 @@ import (
 // length.
 type Matrix struct {
 	Header []string // nil if the file has no header
-	// first holds the text of a CSV file's first line. A header of numbers is parsed as a row at
-	// first, and TakeHeader needs the text to turn it into the header.
+	// `first` holds the original text of a CSV file's first line. If the header consists of
+	// numbers, it is initially parsed as a data row. TakeHeader needs the text to turn that row
+	// into the header.
 	first []string
 	Rows  [][]float32
 }

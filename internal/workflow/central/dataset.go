@@ -34,7 +34,7 @@ type Source struct {
 // Dataset holds the training, validation and test examples.
 type Dataset struct {
 	Train            datasets.Set
-	Validation, Test recommend.Queries   // Test may be empty
+	Validation, Test recommend.Queries   // the test set may be empty
 	Schema           *schemas.Schema     // nil unless the examples are rows
 	Statistics       *schemas.Statistics // used to standardise the features of rows
 

@@ -16,10 +16,10 @@ type ChanceLevel struct {
 	Value, Guessing float64
 }
 
-// CheckChance evaluates a model on a sample of labelled rows and returns a ChanceLevel if it is no
-// better than guessing. It returns nil if the model clearly beats guessing or cannot be evaluated.
-// An imported model usually fails this check because it expects preprocessed inputs but receives
-// raw values.
+// CheckChance evaluates a model on a sample of labelled rows. It returns a ChanceLevel if the model
+// is no better than guessing, and nil if the model is clearly better or cannot be evaluated. When
+// an imported model is no better than guessing, the usual cause is that it expects preprocessed
+// inputs but receives raw values.
 func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
 	const maxRows, maxFLOPs = 2000, 2e11
 	m, external := m.Native()

@@ -13,8 +13,8 @@ import (
 	"choir.example/simulate"
 )
 
-// A snapshot is written at most once per minSnapshotInterval, and rarely enough that writing takes
-// at most 1/snapshotCostFactor of the running time.
+// These constants limit how often snapshots are written. Snapshots are at least minSnapshotInterval
+// apart. Writing them takes at most 1/snapshotCostFactor of the running time.
 const (
 	minSnapshotInterval = 250 * time.Millisecond
 	snapshotCostFactor  = 50
@@ -33,9 +33,9 @@ func (d *runDir) describeResume(start *simulate.Snapshot, rounds int) string {
 	return "no snapshot was saved yet; restarting from the beginning"
 }
 
-// readSnapshot reads the snapshot, or returns nil if there is none. With fidelity system, it also
-// returns nil if the data of the coordinators and nodes is missing, because the snapshot is useless
-// without it.
+// readSnapshot reads the snapshot, or returns nil if there is none. An experiment with `fidelity:
+// system` also needs the files of its coordinators and nodes. If those are missing, readSnapshot
+// returns nil.
 func (d *runDir) readSnapshot() (*simulate.Snapshot, error) {
 	if d.system && !simulate.Founded(d.file(FederationDir)) {
 		return nil, nil

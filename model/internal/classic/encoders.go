@@ -79,13 +79,13 @@ func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	return value{features: []feature{f}, rank: x.rank}, err
 }
 
-// lookUp returns a feature that encodes each category as a number, using an encoder's table of keys
-// and values. A category that matches key i becomes values[i]. Any other category becomes the
-// default value, which is the last argument. A string feature uses the string keys (texts), and any
-// other feature uses the numeric keys.
+// lookUp returns a feature that encodes each category as a number, using an encoder's lookup table.
+// A category that matches the table's key i becomes values[i]. Any other category becomes the
+// default value, `other`. The table's keys are `texts` for a string feature, and `keys` for a
+// numeric feature.
 //
-// If no key matches a missing value, the result's strict field is set, which means that the graph
-// defines no output for a missing category.
+// If the table has no key for a missing value, the graph defines no output for it. lookUp then sets
+// the result's `strict` field.
 func (r *graphReader) lookUp(
 	f feature, texts []string, keys []float64, values []float32, other float32,
 ) (_ feature, err error) {
@@ -129,8 +129,8 @@ func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 			found[at] = key
 		}
 	}
-	// An encoder with a single key acts as an imputer, which fills in missing values. Its key is
-	// the marker for a missing value, so it is not an error if no category matches the key.
+	// An encoder with a single key is used to fill in missing values. That key is the marker for a
+	// missing value, so it does not have to match any category.
 	if len(keys) == 1 && f.fill == "" {
 		err = nil
 	}
@@ -141,8 +141,8 @@ func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 // index per category, followed by the index of the key for missing values. An index is -1 if no key
 // matches.
 func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
-	// places maps each key to its index plus 1, so that 0 means absent. gap is the feature's value
-	// when the column's value is missing.
+	// `places` maps each of the encoder's keys to its index plus 1, so that 0 means absent. `gap`
+	// is the feature's value for a missing input.
 	places, gap := map[float64]int{}, float64(f.eval(missing))
 	for i, key := range keys {
 		places[key] = i + 1
@@ -161,10 +161,9 @@ func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
 	return append(found, places[gap]-1)
 }
 
-// keysAreCategories reports whether an encoder's numeric keys are the column's category names read
-// as numbers, so that key 205 means the category "205". Otherwise the keys are indices into the
-// column's list of categories. If both readings are possible, it returns false, because choir's
-// documentation specifies indices in that case.
+// keysAreCategories reports whether an encoder's numeric keys are category names, so that key 205
+// means the category "205". If it returns false, the keys are indices into the column's list of
+// categories. Keys that could be either are treated as indices, as choir's documentation specifies.
 func keysAreCategories(keys []float64, f feature, c Column) bool {
 	changes := func(s step) bool { return s.op != opTruncate && s.op != opImpute }
 	if f.table != nil || slices.ContainsFunc(f.steps, changes) {
@@ -206,8 +205,8 @@ func (f feature) isBinary() bool {
 		!slices.ContainsFunc(f.table, other)
 }
 
-// where imports the Where node of a string imputer, which replaces a missing-value marker with a
-// fill value. An empty field in a row is also treated as missing.
+// where imports an ONNX Where node that replaces missing strings with a fill value. A string is
+// missing if it is empty or equals the model's missing-value marker.
 func (r *graphReader) where(n *onnxfile.Node, x value) (value, error) {
 	refusal := errors.New("this operator is supported only for imputing missing values in a single " +
 		"string column; " + unsupportedHint)
@@ -234,8 +233,8 @@ func (r *graphReader) where(n *onnxfile.Node, x value) (value, error) {
 // missingTokens are the strings that skl2onnx writes for missing values in pandas.
 var missingTokens = []string{"", "nan", "None", "<NA>"}
 
-// codesOf returns the value that a row holds for each of the given strings. For a category, this is
-// its index in the column. For the missing-value token it is NaN. For any other string it is -1,
+// codesOf converts each string to the number that represents it in a row. A category becomes its
+// index in the column, and the marker for a missing value becomes NaN. Any other string becomes -1,
 // which never occurs in a row.
 func codesOf(texts []string, c Column) (codes []float32, err error) {
 	places := map[string]float32{}

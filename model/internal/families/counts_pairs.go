@@ -18,8 +18,8 @@ const (
 	// maxPair is the maximum count that one node reports for a pair. It is small enough to fit in
 	// an update.
 	maxPair = 1<<23 - 1
-	// countSmoothing is added to the sum of an item's counts, so that a rare item has little
-	// influence on predictions. It equals the counts from about ten purchases of the item.
+	// countSmoothing is added to the total of an item's co-occurrence counts, so that a rare item
+	// has little influence on predictions. It corresponds to about ten purchases of the item.
 	countSmoothing = 800
 )
 
@@ -49,9 +49,10 @@ func (p pairTally) Examples(table []int32) (examples int64) {
 	return examples
 }
 
-// Contribute counts how often each item closely followed each other item, given the histories x and
-// their next items y. Row a of the square table counts the items that followed item a, and row 0
-// counts how often each item was the next item. The tables of several nodes can be summed exactly.
+// Contribute returns a square table of how often each item closely followed each other item. x
+// holds the histories, and y holds the next item of each history. Row i of the table counts the
+// items that followed item i. Row 0 counts how often each item appears in y. The tables of several
+// nodes can be summed exactly.
 func (p pairTally) Contribute(_, x, y []float32, _ *family.Cache) ([]int32, error) {
 	width := len(p.positionWeights)
 	if len(y) == 0 {
@@ -86,8 +87,8 @@ func (p pairTally) ContributeFrom(
 	return table, nil
 }
 
-// count adds the item pairs of the examples to the co-occurrence table. Error messages number the
-// examples starting from the argument named first.
+// count adds the item pairs of the examples to the co-occurrence table. `first` is the number of
+// the first example, for use in error messages.
 func (p pairTally) count(table []int32, first int, x, y []float32) error {
 	items, width := p.items, len(p.positionWeights)
 	add := func(at int, weight int32) { table[at] = min(table[at]+weight, maxPair) }
@@ -113,9 +114,8 @@ func (p pairTally) count(table []int32, first int, x, y []float32) error {
 
 func (p pairTally) Advance(params []float32, table []int64) { setCounts(p, params, table) }
 
-// Advance updates params from the sum of the nodes' updates, as t.Advance does, but also accepts an
-// int32 sum. A table of co-occurrence counts is large, so it is used directly instead of being
-// copied to int64.
+// Advance updates the model parameters from the sum of the nodes' updates. Unlike Tally.Advance, it
+// also accepts an int32 sum. This avoids copying a large table of co-occurrence counts to int64.
 func Advance[T int32 | int64](t family.Tally, params []float32, sum []T) {
 	if p, ok := t.(pairTally); ok {
 		setCounts(p, params, sum)

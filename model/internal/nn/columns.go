@@ -14,8 +14,8 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 		return err
 	}
 	if schemas.IsRaw(s) && protocol.FormulaLayers.In(Protocol(n.spec.Layers)) {
-		// An imported model may read ids as numbers, because it can compare them to compute a mask.
-		// Skip the check that forbids this.
+		// Skip the check that forbids reading ids as numbers. An imported model may need to compare
+		// ids in order to compute a mask.
 		return nil
 	}
 	columns := s.FeatureColumns()
@@ -46,8 +46,8 @@ func HoldsIDs(c *schemas.Column) bool {
 		c.Kind == schemas.Sequence
 }
 
-// CheckTables returns an error if an embedding has no row for an id that the schema allows, or if
-// it reads a column without ids.
+// CheckTables returns an error if an embedding table is too small for the ids that the schema
+// allows. It also returns an error if an embedding layer reads a column that does not hold ids.
 func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 	var columns []schemas.Column
 	for i := range n.nodes {
@@ -55,7 +55,8 @@ func (n *Network) CheckTables(s *schemas.Schema) (err error) {
 		if l == nil {
 			continue
 		}
-		// List the input columns only once an embedding needs them, because an image has very many.
+		// Build the list of input columns only if an embedding layer needs it. For an image, the
+		// list would be very long.
 		if columns == nil {
 			columns = s.FeatureColumns()
 		}

@@ -12,7 +12,8 @@ import (
 type clippedLayer struct {
 	*node
 	all *pass // buffers for all examples that are processed together (the chunk)
-	// part refers to the buffers of a range of the examples. Each call of l.examples overwrites it.
+	// `part` is a view of the buffers for a range of examples. Each call of l.examples overwrites
+	// it.
 	part pass
 	// linear is the layer without its activation function. It is nil if DP-SGD cannot clip this
 	// kind of layer.
@@ -21,10 +22,10 @@ type clippedLayer struct {
 	// transposed holds the weights as an outputs × inputs matrix. It is nil unless it is needed to
 	// compute the input gradient.
 	transposed []float32
-	// For an embedding layer, reads records the table rows that the current example or user looks
-	// up.
+	// In an embedding layer, `reads` records which table rows were looked up for the current
+	// example or user.
 	reads *tableReads
-	// For a convolution, windows holds the input patches of the current example or user.
+	// In a convolution layer, `windows` holds the input patches of the current example or user.
 	windows []float32
 	// saved holds the values that the forward pass keeps for the backward pass. It is used only for
 	// frozen layers of a kind that DP-SGD cannot clip.
@@ -106,10 +107,10 @@ func (l *clippedLayer) examples(from, to int) *pass {
 	return p
 }
 
-// each calls f one or more times, so that the calls together cover n examples. It divides the
-// examples so that floating-point rounding is the same for every example. If the layer's matrix
-// product has one row per example, there is a single call, padded to the given number of rows (see
-// kernel.EvenRows). For other matrix products, there is one call per example.
+// each calls f one or more times to process n examples. It groups the examples so that
+// floating-point rounding is the same for all of them. If the layer's matrix product has one row
+// per example, f is called once, with the batch padded to `padded` rows (see kernel.EvenRows). For
+// other matrix products, f is called once per example.
 func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	switch {
 	case l.size() == 0 || l.table != nil:
@@ -201,10 +202,10 @@ func (l *clippedLayer) ghostNorm(from, to int) (squares float64, ok bool) {
 	return 0, false
 }
 
-// scale applies the clipping factor to examples [from, to), whose gradient norm ghostNorm has
-// computed. For an embedding, it adds the clipped gradient to sum immediately. For other layers, it
-// only scales the output gradients, so that addScaled can later add many consecutive examples in
-// one operation.
+// scale applies the gradient clipping factor to examples [from, to). It is used after ghostNorm has
+// computed their gradient norm. For an embedding layer, scale adds the clipped gradient to `sum`
+// immediately. For other layers, it only scales the output gradients, so that addScaled can later
+// add many consecutive examples at once.
 func (l *clippedLayer) scale(sum []float32, from, to int, factor float32) {
 	if l.reads != nil {
 		l.reads.add(l.paramsOf(sum), factor)

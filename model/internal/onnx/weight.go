@@ -15,7 +15,7 @@ type Weight struct {
 	Shape  []int
 	Floats []float32
 	int8s  []int8
-	scales []float32 // quantisation scales of the int8 values, one per index of the axis given below
+	scales []float32 // quantisation scales of the int8 values, one per index along `axis`
 	axis   int
 }
 
@@ -93,9 +93,9 @@ func (g *Graph) AddWeight(w Weight) string {
 	return g.Op("DequantizeLinear", []string{q, scales}, IntAttribute("axis", w.axis))
 }
 
-// Description is the key of the metadata property that describes a model. Scales is a name suffix:
-// the quantisation scales of an int8 weight tensor are stored under the tensor's name followed by
-// Scales.
+// These names are used in exported ONNX files. `Description` is the key of the metadata property
+// that describes the model. `Scales` is the suffix that is appended to an int8 tensor's name to
+// name its quantisation scales.
 const (
 	Description = "choir"
 	Scales      = ".scale"
@@ -161,8 +161,8 @@ func (g *Graph) Table(w Weight) table {
 	return t
 }
 
-// LookUp returns the rows of t that ids select. shape is the shape of the ids of one example. For
-// an int8 table, only the selected rows are dequantised.
+// LookUp adds an embedding lookup to the graph, which selects rows of the table t by id. `shape` is
+// the shape of one example's ids. For an int8 table, only the selected rows are dequantised.
 func (g *Graph) LookUp(t table, ids string, shape ...int) string {
 	if t.floats != "" {
 		return g.Gather(t.floats, ids, 0)

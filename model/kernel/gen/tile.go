@@ -7,23 +7,25 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// A tile is a block of a matrix product's result that is held in rows × vectors accumulator
-// registers. For each step of k, the kernel loads its vectors of b, broadcasts one element of a per
-// row, and multiplies and accumulates.
+// A tile is a block of the matrix product A·B that is computed in registers. It has `rows` rows of
+// `vectors` vector registers each. For each index k of the inner dimension, the kernel loads
+// vectors from row k of B. It multiplies them by one element of A per tile row, and adds the
+// products to the registers.
 //
-// Elements of a are addressed with a row stride and a column stride, so the same kernel works for a
-// and aᵀ. An extra jump between blocks of k columns makes it work for windows of an image too.
+// A is addressed with a row stride and a column stride, so the same kernel works for A and its
+// transpose. The kernel can also skip memory between blocks of columns, which lets it read A
+// directly from the windows of an image.
 type tile struct {
 	rows, vectors int
-	masked        bool         // true if only the first lanes of the last vector are used
-	lanes         reg.Register // mask that selects those lanes
+	masked        bool         // true if the last vector of each row is only partly used
+	lanes         reg.Register // mask that selects the used lanes of a row's last vector
 }
 
 // shapes lists the tile shapes for the instruction set. The more rows a tile has, the fewer vectors
 // fit in the registers.
 func (g *generator) shapes() (shapes []tile) {
-	// AVX2 has 16 vector registers. widths maps a tile's width in vectors to the maximum number of
-	// rows that fit in those registers.
+	// `widths` maps a tile's width, in vectors, to the maximum number of rows that fit in the
+	// vector registers. These values are for AVX2, which has 16 such registers.
 	maxRows, widths := 6, map[int]int{1: 6, 2: 6, 4: 2, 8: 1}
 	if g.wide() {
 		maxRows, widths = 14, map[int]int{1: 14, 2: 14, 4: 6, 8: 2} // AVX-512 has 32 vector registers
@@ -46,7 +48,7 @@ const tileSignature = "func(dst *float32, dstStride int, a *float32, aRow, aCol 
 // Flags of a tile kernel. They must match those in tiling.go. The kernel's strides are in bytes.
 const (
 	flagAdd   = 1 // add to the existing contents of dst
-	flagScale = 2 // multiply by alpha; implied by flagAdd
+	flagScale = 2 // multiply the result by `alpha`; implied by flagAdd
 	flagReLU  = 4
 	flagBias  = 8
 )
@@ -80,9 +82,9 @@ func (g *generator) tiles() {
 	fmt.Fprint(&g.tables, "},\n}\n")
 }
 
-// split returns the number of separate sets of accumulators that the tile uses. A small tile adds
-// consecutive terms of each sum to different sets. These additions do not depend on each other, so
-// a core can execute eight of them at once.
+// split returns the number of accumulator registers used for each sum in the tile. A small tile
+// spreads each sum over several accumulators. This gives the core enough independent additions to
+// execute up to eight at once.
 func (t tile) split() int { return max(1, min(4, (t.rows*t.vectors+7)/(t.rows*t.vectors))) }
 
 // tile emits the matrix product kernel for one tile shape. Unless the shape uses a lane mask, one
@@ -116,8 +118,9 @@ func (g *generator) tile(t tile) {
 	g.end()
 }
 
-// behind calls f, which emits code for vector j of a tile's row. Only the last vector of a row can
-// be partly used, so behind enables the tile's lane mask during f only for that vector.
+// behind calls f to emit the code for vector j of a tile's row. If j is the row's last vector, the
+// tile's lane mask is enabled during the call. Other vectors are always fully used and need no
+// mask.
 func (g *generator) behind(t tile, j int, f func()) {
 	if j == t.vectors-1 {
 		g.mask = t.lanes
@@ -126,9 +129,9 @@ func (g *generator) behind(t tile, j int, f func()) {
 	g.mask = nil
 }
 
-// operand returns the operand through which an instruction reads vector j of a tile's row from the
-// address m. Normally this is m itself. If the vector is only partly used, operand emits a masked
-// load and returns the loaded register.
+// operand returns an instruction operand for reading vector j of a tile's row, which is at address
+// m. Normally the operand is m itself. If only part of the vector is used, the method emits a
+// masked load and returns the loaded register.
 func (g *generator) operand(t tile, j int, m operand.Mem) (op operand.Op) {
 	if !t.masked || j < t.vectors-1 {
 		return m

@@ -177,9 +177,9 @@ func (b *Roster) Check(who seal.Identity) error {
 var ErrBrokenChain = errors.New("if the coordinators were replaced, start this node with " +
 	"--join-file and a new token; the node keeps its data")
 
-// BrokenChain returns the error for a new roster that was not signed by a majority of the node's
-// current roster. The arguments are the versions of the new and the current roster. The error wraps
-// ErrBrokenChain.
+// BrokenChain returns the error for a new roster that was not signed by a majority of the
+// coordinators in the node's current roster. The arguments are the versions of the new and the
+// current roster. The error wraps ErrBrokenChain.
 func BrokenChain(next, held uint64) error {
 	return fmt.Errorf("roster %d is not signed by a majority of roster %d; %w", next, held,
 		ErrBrokenChain)

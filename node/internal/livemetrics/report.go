@@ -18,10 +18,13 @@ type point struct {
 	Release uint64            `json:"release"` // release served on that day
 }
 
-// pendingWith returns h.Pending, the accumulated score that has not been reported yet, with the
-// score of period p added. It omits p if the metrics of p's release are withheld. It also omits p
-// if the metric is undefined on p's rows, for example because they all have the same class. Omitted
-// rows do not count towards livequality.MinRows, the minimum number of rows for a report.
+// pendingWith returns the unreported score (h.Pending) plus the score of period p. The period is
+// left out in two cases:
+//
+//   - The metrics of its release must not be sent to the coordinators.
+//   - The metric is undefined on its rows, for example because they all have the same class.
+//
+// Rows that are left out do not count towards the minimum for a report (livequality.MinRows).
 func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
 		return h.Pending
@@ -29,8 +32,8 @@ func (h *history) pendingWith(p Period) point {
 	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
 }
 
-// Withhold permanently prevents the live metrics of a model's releases, up to and including
-// version, from being sent to the coordinators.
+// Withhold permanently stops the node from sending a model's live metrics to the coordinators. It
+// applies to all releases up to and including the given version.
 func (w *Monitor) Withhold(name string, version uint64) {
 	if h, known := w.historyOf(name); !known || version <= h.Withheld {
 		return
@@ -44,9 +47,9 @@ func (h *history) withhold(version uint64) {
 	}
 }
 
-// addPoint appends a new score to h.Points, the list of scores for the coordinators. The score
-// covers the rows that no earlier score in the list has covered. addPoint does nothing if there are
-// too few such rows, or if a score was already added for the same day.
+// addPoint appends a live metric value to h.Points, the list that is sent to the coordinators. The
+// value is computed only from rows that no earlier point includes. addPoint does nothing if there
+// are too few such rows, or if the list already has a point for the same day.
 func (h *history) addPoint() {
 	next := h.Pending
 	if h.open != nil {

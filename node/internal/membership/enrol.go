@@ -81,7 +81,7 @@ func (e *enrolment) syncTime(ctx context.Context, d *discovery) bool {
 }
 
 // openClock loads the node's corrected clock (identity.Clock) and uses it for the rest of the
-// enrolment. It returns a discovery, which can set that clock from the coordinators' time.
+// enrolment. The returned `discovery` object can synchronise that clock with the coordinators.
 func (e *enrolment) openClock() (*discovery, error) {
 	if err := e.id.OpenClock(e.deps.Dir, e.deps.Box, e.deps.Now); err != nil {
 		return nil, err
@@ -90,9 +90,9 @@ func (e *enrolment) openClock() (*discovery, error) {
 	return openDiscovery(e.id, e.deps)
 }
 
-// defaultTimeout returns base unchanged. A running node scales its timeouts to the measured speed
-// of its connection. This function is used instead during enrolment, when there are no measurements
-// yet.
+// defaultTimeout returns the given timeout unchanged. A running node scales its timeouts to the
+// measured speed of its connection. During enrolment there are no measurements yet, so this
+// function is used instead.
 func defaultTimeout(base time.Duration) time.Duration { return base }
 
 // join enrols with a token and saves the result.
@@ -224,10 +224,10 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	return nil
 }
 
-// pinned returns the TLS configuration for enrolment, which trusts the root certificate named in
-// the join token and its successors. During the handshake, the federation's current root
-// certificate is stored in the present argument. If the node was enrolled before, that certificate
-// must also be the node's saved root or one of its successors.
+// pinned returns the TLS configuration for enrolment. It trusts the root certificate that the join
+// token names, and that certificate's successors. The handshake stores the federation's current
+// root certificate in `present`. If the node was enrolled before, the current root must also be the
+// node's saved root or one of its successors.
 func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Config {
 	config := seal.PinnedTLS(e.token.Root, e.deps.Now, "h2",
 		func(l seal.Lineage) { present.Store(l.Present()) })

@@ -60,11 +60,12 @@ func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (
 	return audit.OutcomeDone, nil
 }
 
-// stopServing removes a recalled release from the prediction server. The node may earlier have
-// rejected a newer release for performing worse, and it now falls back to that release. Normally it
-// requests the release from the coordinators again. If the node's rows are privacy-protected, that
-// request would reveal the rejection. In that case, retryRefused installs the release from the file
-// that the node kept.
+// stopServing removes a recalled release from the prediction server.
+//
+// If the node had rejected a newer release for performing worse, it now accepts that release
+// instead. Normally the node requests it from the coordinators again. A node with protected rows
+// does not, because the request would reveal the rejection. On such a node, retryRefused installs
+// the release from a saved file.
 func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return
@@ -93,7 +94,7 @@ func (f *Follower) FinishRecalls() {
 	}
 }
 
-// destroyCopies destroys the saved files of a recalled release, in any variant, and its downloads.
+// destroyCopies destroys the saved and downloaded files of all variants of a recalled release.
 func (f *Follower) destroyCopies(o *audit.Order) (err error) {
 	names, _ := fs.Glob(os.DirFS(f.Dir), releasePrefix+"*") // Glob fails only for a malformed pattern
 	for _, name := range names {

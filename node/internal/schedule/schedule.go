@@ -116,10 +116,9 @@ func (s *Schedule) Unchanged() context.Context {
 	return s.untilChange.get()
 }
 
-// UntilPause calls the work function with a context that is cancelled when the mode changes to
-// Paused. If the function then fails, UntilPause returns ErrPaused. If the mode is already Paused
-// at the start, the context is not cancelled, because the function may only need to upload an
-// update that is already computed.
+// UntilPause calls `work` with a context that is cancelled when the mode changes to Paused. If
+// `work` then fails, UntilPause returns ErrPaused. If the mode was already Paused, the context is
+// not cancelled, because `work` may only need to upload a finished update.
 func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) error) error {
 	s.mu.Lock()
 	working := s.untilPause.get()

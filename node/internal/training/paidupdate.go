@@ -19,13 +19,13 @@ func paidFile(job string) string { return "paid-" + jobFile(job) }
 func paidFor(t *choirv1.Task) string {
 	tasks := fmt.Sprintf("%s %d %x %x", budget.AccountKey(t.Job), t.Key.Round, t.Model,
 		t.StrategyState)
-	// Include the quantisation step sizes in the key, because an update is valid only for the grid
-	// to which it was rounded.
+	// Include the quantisation step sizes in the cache key, because an update is valid only for the
+	// grid to which it was rounded.
 	if len(t.Steps) > 0 {
 		tasks += fmt.Sprint(t.Steps)
 	}
-	// Include the last day of the job's window in the key. An update from an earlier day may
-	// contain rows that have since left the window, so it must not be reused.
+	// Include the last day of the job's window in the cache key. An update from an earlier day may
+	// have been trained on rows that have since left the window, so it must not be reused.
 	if t.Day != 0 {
 		tasks += fmt.Sprint(" day ", t.Day)
 	}
@@ -33,11 +33,11 @@ func paidFor(t *choirv1.Task) string {
 }
 
 // savePaidUpdate caches a noised update for which privacy budget has been spent, so that another
-// attempt at the round can reuse it. The rest argument is normally the strategy's state. After a
-// failed training, the update is empty and the rest argument is the error text.
+// attempt at the round can reuse it. `rest` is normally the strategy's state. If training failed,
+// `update` is empty and `rest` is the error text.
 //
-// Nothing is cached if each node adds only a share of the noise. Such an update may be used in only
-// one sum, because across two sums the other nodes' noise would average out.
+// Nothing is cached if each node adds only a share of the noise. Such an update must not appear in
+// two sums, because averaging those sums would reduce the other nodes' noise.
 func (w *Trainer) savePaidUpdate(t *choirv1.Task, s *ParsedJob, update, rest []byte) error {
 	if mechanism.SharesNoise(s.Privacy) {
 		return nil

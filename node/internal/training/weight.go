@@ -25,8 +25,8 @@ func (w *Trainer) Weigh(
 		return round, nil
 	}
 	rows, atLeast := max(w.weightRows, round.ExactRows(u)), false
-	// The table's rows were not counted, so the count comes from the update. It is only a lower
-	// bound if it has reached weight_cap or comes from an evaluation.
+	// If the table's rows were not counted, the row count comes from the update. That count may be
+	// too low if it has reached weight_cap, or if the update is an evaluation.
 	if w.weightRows == 0 {
 		atLeast = rows >= t.Job.WeightCap || t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	} else if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
@@ -39,14 +39,14 @@ func (w *Trainer) Weigh(
 	return round.SetPublicWeight(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
-// countWeightRows counts the training rows from which the weight of a masked update is derived. It
-// counts all rows, even if the task selects only recent ones. Coordinators can choose that
-// selection freely, so a weight that depended on it would let them count individual rows.
+// countWeightRows counts the training rows that determine the weight of a masked update. It counts
+// all rows, even if the task selects only recent ones. Otherwise coordinators could vary the
+// selection and use the weight to count individual rows.
 //
-// It also enforces the node owner's limit, if any, on the node's share of a masked sum. By itself,
-// weight_cap does not limit evaluations or tallies (the sums over rows from which models such as
-// trees learn). A tally therefore reads at most weight_cap training rows, and an evaluation reads
-// the same fraction of the validation rows.
+// If the node owner limits the node's share of a masked sum, countWeightRows also limits the rows
+// that the task reads. This is needed because weight_cap does not apply to evaluations or to sums
+// over rows, such as tree histograms. Such a sum then reads at most weight_cap training rows. An
+// evaluation reads the same fraction of the validation rows.
 func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	if !s.Masks().On || s.spec.IsPrivate() {
 		return nil
@@ -68,10 +68,11 @@ func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 // reads only recent rows (a window).
 //
 // Suppose that a window selects the newest fraction f of the rows. Every other node then
-// contributes at least f times its weight in rows. boundWindows narrows the window so that this
-// node contributes at most f times its own weight, even if it has received many rows since the
-// window's reference time. Training by gradients needs no such limit, since a gradient contributes
-// only according to its weight.
+// contributes at least f × w rows, where w is that node's weight. This node could contribute far
+// more, if it has recently received many rows. boundWindows therefore narrows the window to at most
+// f × w rows for this node too.
+//
+// Gradient training needs no such limit, because a gradient is scaled by its node's weight.
 func (w *Trainer) boundWindows(
 	t *choirv1.Task, s *ParsedJob, train, evalWindow review.Window,
 ) (_, _ review.Window) {
@@ -85,9 +86,8 @@ func (w *Trainer) boundWindows(
 		share := int64(window.Newest) * min(t.Job.WeightCap, w.weightRows) / w.weightRows
 		return review.Window{At: math.MaxInt64, Newest: uint32(max(share, 1))}
 	}
-	// An evaluation round comes after the job's last training round, and its concept drift
-	// statistics describe the rows which that round read. Use the last training round's number in
-	// that case.
+	// For an evaluation round, use the number of the job's last training round. The evaluation's
+	// concept drift statistics describe the rows that this training round read.
 	round := min(t.Key.Round, t.Job.Rounds)
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || s.Counts(round) {
 		train = bound(train)
@@ -97,7 +97,8 @@ func (w *Trainer) boundWindows(
 
 // reportedRows returns the number of training rows to compare with a job's minimum_examples. For a
 // masked job, the number is rounded up to the node's public weight (a coarse row count). Otherwise
-// the coordinators could learn the exact row count from which jobs the node declines.
+// the coordinators could find the exact row count by varying the minimum and observing whether the
+// node declines.
 func (w *Trainer) reportedRows(job *Spec, schema *schemas.Schema, rows int) int64 {
 	if !job.Declared.Masks.On || rows < weight.Min {
 		return int64(rows)

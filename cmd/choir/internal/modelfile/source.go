@@ -26,9 +26,9 @@ type Source struct {
 	Encoders *encoderloader.Files // receives the model's encoders; must not be nil
 }
 
-// Load reads a model and its schema, and the validation rows if Validation is set. It rejects a
-// model whose predictions differ from the original model's, and warns if the model is no better
-// than chance. The returned rows contain texts, not embeddings.
+// Load reads a model and its schema. It also reads the validation rows if s.Validation is set;
+// these contain texts, not embeddings. Load rejects the model if it does not reproduce the
+// predictions given with --answers. It warns if the model is no better than guessing.
 func (s Source) Load(
 	ctx context.Context, t *cli.Terminal, path string,
 ) (m *model.Model, _ []schemas.Row, err error) {
@@ -55,8 +55,8 @@ func (s Source) Load(
 func (s Source) check(
 	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
 ) (err error) {
-	// Running a text encoder is slow. If the rows are needed only for the comparison with a chance
-	// baseline, a sample of this size is used.
+	// encodedForChance is the number of rows to sample if the rows are needed only to check that
+	// the model beats guessing. Running a text encoder on all rows would be slow.
 	const encodedForChance = 200
 	if vectors.NeedsEncoder(m.Schema) && s.Answers == "" {
 		rows.rows = parity.Sample(rows.rows, encodedForChance)

@@ -23,7 +23,7 @@ type Header struct {
 	Contact   bool // holds contact or identity details: phone, date of birth
 	Reference bool // identifies an order, a payment or a visit
 	Item      bool // identifies a product
-	Code      bool // identifies a class, or an entity not covered above: store, TrafficType
+	Code      bool // identifies a class or some other entity, as in "store" or "TrafficType"
 	Cycle     bool // holds a cyclic time component, such as the hour
 	Measure   bool // holds a count or a measurement
 	Time      bool // holds a date or time
@@ -66,10 +66,10 @@ func Of(name string) Header {
 	return h
 }
 
-// about sets the fields of h that classify what the column describes, such as a person, an order or
-// a product. The subject argument holds the words of the column's name, without generic words such
-// as "id". The last word usually determines the result, as in "customer city". In names such as
-// "tipo cliente", the first word does.
+// about classifies what a column describes, such as a person, an order or a product, and stores the
+// result in h. `subject` holds the words of the column's name, without generic words such as "id".
+// The last word usually determines the result ("city" in "customer city"). In a few names the first
+// word does, such as "tipo" (type) in "tipo cliente".
 func (h *Header) about(subject []string, last string) {
 	head := subject[len(subject)-1]
 	switch {

@@ -14,8 +14,8 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// chunk reads one column of a Parquet row group. In its fields, an entry means either a value or a
-// null.
+// chunk reads one column of a Parquet row group. The column is a sequence of entries, each of which
+// is a value or a null.
 type chunk struct {
 	r     *reader
 	field *field

@@ -76,8 +76,8 @@ func open(file grid.File, show Zones) (_ *reader, err error) {
 	return r, r.checkClaims()
 }
 
-// checkClaims rejects a file if the sizes that its metadata declares exceed the decompression
-// limit. Each value is counted as two bytes, which is its minimum size in CSV.
+// checkClaims rejects a file if its metadata declares more data than the decompression limit
+// allows. Each value is counted as two bytes, which is its minimum size in CSV.
 func (r *reader) checkClaims() error {
 	pages, values, cells, rows := r.file.Allowance, r.file.Allowance/2, r.file.Allowance/2, int64(0)
 	for _, g := range r.footer.Groups {

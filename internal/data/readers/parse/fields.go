@@ -30,14 +30,14 @@ type fieldParser struct {
 	// many of them are not listed as categories.
 	openCounts [][2]int
 	times      timeParser
-	// growth collects the new values that extend the schema. It is normally config.Growth. If that
-	// is nil although the schema sets Grow, the parser creates its own Growth, which it uses only
-	// to match values case-insensitively.
+	// `growth` collects the values that the file adds to the schema. The caller normally supplies
+	// it in Config.Growth. If the schema can grow but the caller supplied none, the parser creates
+	// one. That one is used only to match values case-insensitively.
 	growth      *growth.Growth
 	lastEmpty   bool // true if the most recently parsed field was empty
 	sawPositive bool // true if any row's label equalled Config.Positive
-	// yes and no are the custom values of a boolean label. yes is Config.Positive, and no is the
-	// first other value in the file.
+	// `yes` and `no` are the words that the file uses for true and false in a boolean label. `yes`
+	// is Config.Positive, and `no` is the first other label value in the file.
 	yes, no  string
 	labels   labelWords
 	decimals numberStyle
@@ -69,7 +69,7 @@ func newFieldParser(config Parser, s *schemas.Schema) fieldParser {
 	return f
 }
 
-// parse parses the text of a field as column k, and stores the column's values in the into slice.
+// parse parses a field's text as a value of column k, and writes the result to `into`.
 func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float64) error {
 	c := &s.Columns[k]
 	text = strings.TrimSpace(text)
@@ -144,10 +144,10 @@ func (f *fieldParser) parseValue(s *schemas.Schema, k int, v any, into []float64
 	return f.rejectGrowth(s, k, v, into, growth.ReadValue(f.growth, k, v, into))
 }
 
-// rejectGrowth rejects a value that is not in the schema, if the caller supplied no Growth to
-// collect new values. Parsing v may already have extended the parser's internal copy of the schema.
-// In that case rejectGrowth undoes the change and parses v against the original schema, which
-// returns the error.
+// rejectGrowth rejects a value that is not in the schema, unless the caller collects new values in
+// Config.Growth. Parsing v may already have added the value to the parser's own copy of the schema.
+// In that case, rejectGrowth removes it again and returns the error from parsing v with the
+// original schema.
 func (f *fieldParser) rejectGrowth(
 	s *schemas.Schema, k int, v any, into []float64, err error,
 ) error {

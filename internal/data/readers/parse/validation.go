@@ -82,8 +82,8 @@ func (t *Table) locate(all []validate.Warning) []validate.Warning {
 func (t *Table) expectTotals(config Parser) {
 	ahead, whole := t.firstRows()
 	t.sample = slices.Clone(ahead[:min(len(ahead), 200)])
-	// AsIs normally turns off the detection of totals rows. If the user also asked to skip bad
-	// rows, totals rows are still detected and skipped.
+	// Detect rows of totals unless the user asked to import the file as it is (AsIs). If the user
+	// also asked to skip bad rows, detect them anyway so that they can be skipped.
 	if !config.AsIs || config.SkipBad > 0 {
 		comma := config.DecimalComma || dialects.HasDecimalComma(config.Numbers) ||
 			config.Numbers == "" && t.Separator == ';'

@@ -121,9 +121,11 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	return cell
 }
 
-// precisionOf examines a stored number of more than 15 digits for signs of rounding. x is the
-// nearest float64. If the program that wrote the file had at most the precision lostAt, the number
-// has lost digits. The second result is the minimum precision needed to write the number.
+// precisionOf helps to detect whether a number of more than 15 digits was rounded by the program
+// that wrote the file. `stored` is the number's text, and x is the nearest float64.
+//
+// The number has lost digits if the program's precision is `lostAt` or lower. The number's digits
+// prove that the program's precision is at least `shows`.
 func precisionOf(stored string, x float64) (lostAt, shows grid.Precision) {
 	digits := significant(stored)
 	switch small := math.Abs(x) < 1<<53; {

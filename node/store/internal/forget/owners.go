@@ -20,10 +20,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Person identifies a row owner (a customer) in any table. The same id can be written in several
-// ways, such as 77 and 77.0, so Person holds the hash of each form. If the id is an integer, Person
-// also holds a code for its numeric value (see numbered). Every owner column represents the id as
-// one of these values.
+// Person identifies a row owner (a customer) in any table. It lists every value that an owner
+// column could store for the owner's id. The same id can be written in several ways, such as 77 and
+// 77.0, so the list has the hash of each form. For an integer id, it also has a value for numeric
+// columns (see `numbered`).
 type Person []float64
 
 // wholeNumber matches an integer such as 77. It also matches 77.0, because pandas writes integers
@@ -46,10 +46,10 @@ func Named(id string) (Person, error) {
 	return slices.Compact(who), nil
 }
 
-// numbered returns the value that represents an owner's id in a Person, if the id comes from a
-// numeric column. In such a column, 0077 and 77 are the same id, whereas a column of hashed ids
-// treats them as different owners. The result is therefore outside the range of the hashes, so that
-// the two kinds are never confused.
+// numbered converts an owner id from a numeric column to the value that a Person stores for it. The
+// result is above the range of hashed ids, so it never equals a hash. The two must be kept apart,
+// because 0077 and 77 are the same owner in a numeric column but different owners in a hashed
+// column.
 func numbered(id float64) float64 { return schemas.OwnerHashes + 1 + id }
 
 // placed is a column and the index range [from, to) of its values in a row.

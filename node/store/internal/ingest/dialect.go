@@ -40,10 +40,9 @@ func (im *Importer) SetDialect(ctx context.Context, to dialects.Dialect) error {
 
 // formatOptions combines a source's format options with those that the table has saved.
 //
-// It also decides whether the file may set the table's time zone. The table must be empty, because
-// the hour of day in stored rows and in prediction requests is computed in the existing zone. If
-// the node serves a release (the served argument is true), the user must also have given an
-// explicit zone other than UTC.
+// It also decides whether the file may set the table's time zone. This is allowed only if the table
+// is empty, because stored rows already contain hours of the day in the existing zone. If the node
+// serves a release (`served` is true), the user must also have specified a zone other than UTC.
 func (im *Importer) formatOptions(src *Source, served bool) (readers.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
@@ -104,9 +103,9 @@ func saveDialect(tx *table.Tx, read validate.Skipped) error {
 	return editDialect(tx, func(d *dialects.Dialect) { *d = *read.Dialect })
 }
 
-// clearFileZone is called before the table's schema is replaced with the next one. The saved format
-// options include a time zone for reading files. If that zone equals the old schema's zone and the
-// next schema has a different zone, clearFileZone removes the zone from the saved options.
+// clearFileZone removes the time zone from the table's saved format options if a schema change
+// makes it outdated. The saved zone is outdated if it equals the old schema's zone and the new
+// schema has a different zone. Call clearFileZone before the schema is replaced.
 func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	if tx.Schema() == nil || next.Zone() == tx.Schema().Zone() {
 		return nil
@@ -118,10 +117,10 @@ func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	})
 }
 
-// useArrowZones is called before the table's schema is replaced with the next one. If the table is
-// empty and the next schema has no time zone, it sets ArrowZones in the saved format options. The
-// hour of day of a timestamp in a Parquet file is then taken in local time, as it is for prediction
-// requests.
+// useArrowZones makes an empty table read Parquet timestamps in the time zone that each file
+// specifies, if the new schema has no time zone. The hour of day is then in local time, as it is in
+// prediction requests. The choice is saved in the table's format options (ArrowZones). Call
+// useArrowZones before the schema is replaced.
 func useArrowZones(tx *table.Tx, next *schemas.Schema) error {
 	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.Base()) {
 		return nil

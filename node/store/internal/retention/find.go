@@ -28,7 +28,7 @@ type Owned struct {
 	// TrainerData is true if the node's external trainer may read its own data, which choir cannot
 	// search. The node sets this field.
 	TrainerData bool `json:"trainer_data,omitempty"`
-	// Nobody is true for a result of FindOwnerless, which describes the rows that have no owner.
+	// Nobody is true if the search was for rows that have no owner (see FindOwnerless).
 	Nobody bool `json:"nobody,omitempty"`
 	// Predictions holds, per model, the owner's prediction inputs that are stored for feedback.
 	Predictions []OwnedRows `json:"predictions"`
@@ -38,12 +38,12 @@ type Owned struct {
 	// ReleasesUnknown holds the reason.
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
-	// DoubtfulReleases lists further releases that may have been trained on the owner's rows,
-	// because they may be copies of other models. This cannot be checked, because the audit log
-	// does not record the weights of those other models.
+	// DoubtfulReleases lists further releases that may be copies of a model that was trained on the
+	// owner's rows. Whether they are copies cannot be checked, because the audit log does not
+	// record that model's weights.
 	DoubtfulReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
-	// Jobs lists the jobs whose intermediate (per-round) models were trained on the rows and are
-	// still stored by the coordinators.
+	// Jobs lists the jobs for which the coordinators still store intermediate models (from
+	// individual rounds) that were trained on the owner's rows.
 	Jobs []string `json:"jobs,omitempty"`
 
 	who       forget.Person
@@ -99,8 +99,10 @@ type Tombstone struct {
 	// rows are blocked.
 	Unfinished bool      `json:"unfinished,omitempty"`
 	Until      time.Time `json:"until,omitzero"` // rows up to this time are blocked; zero means none
-	Undated    bool      `json:"undated"`        // rows without a timestamp are blocked
-	// UntilZoneless replaces Until for timestamps without a time zone, which may be local times.
+	// true if the owner's rows that have no timestamp are blocked
+	Undated bool `json:"undated"`
+	// UntilZoneless is the cut-off time for rows whose timestamps have no time zone and may be
+	// local times. For those rows, it is used instead of the `Until` field.
 	UntilZoneless time.Time `json:"until_zoneless,omitzero"`
 }
 
@@ -146,10 +148,9 @@ func collidingOwners(schema *schemas.Schema) []schemas.Column {
 		func(c schemas.Column) bool { return !forget.Collides(&c) })
 }
 
-// CheckOwners returns an error if a schema has an owner column that is hashed to so few values that
-// different customers may share a value. An erasure could not distinguish those customers. Such a
-// column is allowed only if the table's current schema (held) already has it. The held argument may
-// be nil.
+// CheckOwners returns an error if an owner column has such a small hash range that different
+// customers may share a hash. An erasure could not distinguish those customers. The column is
+// accepted, however, if the table's current schema (`held`) already has it. That schema may be nil.
 func CheckOwners(schema, held *schemas.Schema) error {
 	var had []schemas.Column
 	if held != nil {
@@ -166,8 +167,8 @@ func CheckOwners(schema, held *schemas.Schema) error {
 	return nil
 }
 
-// FindOwner searches all tables for the rows of the owner with the given id, including hidden rows.
-// If the values argument is true, the result includes the rows' values.
+// FindOwner searches all tables for the rows of the owner with the given id. It also finds rows
+// that are stored but no longer used. If `values` is true, the result includes the rows' values.
 func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
@@ -234,8 +235,8 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 	})
 }
 
-// wants reports whether a row matches the search. It increments *ownerless for every row without an
-// owner, so that this count does not depend on the id being searched for.
+// wants reports whether a row matches the search. When searching for an owner, it also counts the
+// rows that have no owner in *ownerless. That count is the same whichever owner is searched for.
 func (o *Owned) wants(owners forget.Owners, row schemas.Row, ownerless *int) bool {
 	if o.Nobody {
 		return owners.Lacks(row)
@@ -258,9 +259,9 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 // Call that function for each stored input row. If the row belongs to the owner, the function adds
 // it to o.Predictions.
 //
-// The function returns true if the row may reveal anything about the owner. This can also apply to
-// the rows of other owners: if history columns (sequences of ids from earlier rows) are grouped by
-// a column other than the owner column, any row may contain this owner's values.
+// The function returns true if the row may reveal anything about the owner. Even another owner's
+// row can do so through a history column, which lists ids from earlier rows. This is possible if
+// the history is grouped by a column other than the owner column.
 func (o *Owned) InPredictions(
 	model string, schema *schemas.Schema,
 ) func(id func() string, at time.Time, row schemas.Row) bool {

@@ -147,9 +147,10 @@ func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	return out
 }
 
-// nameSets stores the node names of each fixed set in out["sets"]. A fixed set is a set of nodes
-// whose masked evaluations are always summed together. The sets argument lists the fixed sets of
-// each group in an audit record. If there are no fixed sets, nameSets removes the key from out.
+// nameSets stores the node names of each fixed set in out["sets"], or deletes that map entry if
+// there are no fixed sets. A fixed set is a set of nodes whose masked evaluations are always summed
+// together. `sets` comes from an audit record, and lists the fixed sets of each secure aggregation
+// group.
 func nameSets(out map[string]any, sets [][]uint64, members func(group int) []string) {
 	var names [][]string
 	for i, within := range sets {

@@ -62,9 +62,9 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	list, err := f.Certificates(ctx)
 	switch done := bytes.Equal(f.RootCertificate.Raw, next.Certificate().Raw); {
 	case done:
-		// The new root key is already in use, so the rotation has happened earlier. An error from
-		// f.Certificates is ignored in this case, because the coordinators may now reject the
-		// user's certificate, which the old root key issued.
+		// The new root key is already in use, so the rotation is already done. Ignore any error
+		// from f.Certificates: the user's certificate was issued by the old root key, so the
+		// coordinators may now reject it.
 		fmt.Fprintf(t.Err, "%s is already the federation's root key\n", c.New)
 	case err != nil:
 		return err
@@ -86,7 +86,7 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			"all copies of the old key)\n  fingerprint  %s", c.New, next.Fingerprint())
 }
 
-// rotateRoot makes the given key (next) the federation's root key.
+// rotateRoot replaces the federation's root key with the new key, `next`.
 func (c *rotateRootCommand) rotateRoot(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, next *seal.Root,
 	list *choirv1.ListCertificatesReply,
