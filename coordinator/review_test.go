@@ -76,9 +76,9 @@ func TestAnImpossibleReviewIsRefused(t *testing.T) {
 		node.answer("c1", node.poll("c1"), 1000)
 		task := node.poll("c1")
 		for want, change := range map[string]func(*fedavg.Payload){
-			"scalars; expected":        func(p *fedavg.Payload) { p.Scalars = p.Scalars[1:] },
-			"age band 1 is impossible": func(p *fedavg.Payload) { p.Scalars[0] = 1 },
-			"2^23 times the update's":  func(p *fedavg.Payload) { p.Scalars[1] = math.MaxInt64 },
+			"scalars; expected":       func(p *fedavg.Payload) { p.Scalars = p.Scalars[1:] },
+			"row count (age band 1)":  func(p *fedavg.Payload) { p.Scalars[0] = 1 },
+			"2^23 times the update's": func(p *fedavg.Payload) { p.Scalars[1] = math.MaxInt64 },
 		} {
 			p := node.payload(task, 0)
 			p.Scalars = reviewOfOne(t)

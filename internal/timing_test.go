@@ -47,7 +47,7 @@ round 2 took 4.00 s: 3.90 s for the nodes, ` +
 	}
 	s.Rounds, s.Usage.StartedMs = s.Rounds[1:], 0
 	if got := timing.Lines(s)[3]; !strings.HasPrefix(got, "2 attempts at rounds 2 to 3 took") ||
-		!strings.HasSuffix(got, "for b: 3.00 s over 1 attempt") {
+		!strings.HasSuffix(got, "was b: 3.00 s over 1 attempt") {
 		t.Errorf("of the latest run: %s", got)
 	}
 }

@@ -115,7 +115,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 		fmt.Sprintf(`{"prediction_id":%q,"outcome":true}`, predictionOf(t, other, nodetest.Request)),
 		other.token.show)
 	if w.Code != 400 ||
-		!strings.Contains(w.Body.String(), "is for schema toy, but this node has no table with that name") {
+		!strings.Contains(w.Body.String(), "is for schema toy, which does not match this node's") {
 		t.Errorf("a store without the schema: %d %s", w.Code, w.Body)
 	}
 }

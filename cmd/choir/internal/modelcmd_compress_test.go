@@ -151,7 +151,7 @@ func TestCompressNamesTheRowsOfItsMetrics(t *testing.T) {
 		var out strings.Builder
 		command.Compress.Validation = validation
 		err := command.Compress.Run(t.Context(), &cli.Terminal{Out: &out, Err: io.Discard})
-		named := strings.Contains(out.String(), "70 validation rows instead")
+		named := strings.Contains(out.String(), "a different set of 70 validation rows")
 		if err != nil || named != (validation != "") {
 			t.Errorf("validation rows %q: %v\n%s", validation, err, &out)
 		}

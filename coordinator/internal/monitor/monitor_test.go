@@ -304,7 +304,7 @@ func TestAlerts(t *testing.T) {
 		"warning overdue: job once has been overdue for 5 days": func(w *world) {
 			w.submit("once", 5*day, &choirv1.JobSpec{Model: "churn"})
 		},
-		"warning schema: job daily *unknown, in brand (60 rows) → *job update daily": func(w *world) {
+		"warning schema: job daily *unknown in brand (60 rows) → *job update daily": func(w *world) {
 			w.job.Review = &review.Review{Rows: []int64{6000}, Columns: []review.Column{
 				{Name: "brand", LeftOutValues: 60}, {Name: "price", LeftOutValues: 3}}}
 		},

@@ -203,13 +203,13 @@ func (t *totals) check(nodes int64) error {
 			e := &t.ages[i][band]
 			if !e.valid(nodes*maxRows-rows[i]) || e.sum.Sign() < 0 {
 				return fmt.Errorf("invalid evaluation totals: the loss sums of model %d are out of range or "+
-					"inconsistent (row age group %d)", i+1, band+1)
+					"inconsistent (age band %d)", i+1, band+1)
 			}
 			rows[i] += e.count.Int64()
 		}
 		if !inRange(&t.reached[band], max(reached, min(rows[0], 1)), min(nodes, rows[0])) {
 			return fmt.Errorf("invalid evaluation totals: the node count does not match the row count "+
-				"(row age group %d)", band+1)
+				"(age band %d)", band+1)
 		}
 		reached = t.reached[band].Int64()
 	}

@@ -123,7 +123,7 @@ func (m Model) check(rows, minNodes, maxNodes int64) error {
 		all = all.Plus(age)
 		if age.Sum < 0 || !validMoments(age, rows) || !validMoments(all, rows) {
 			return fmt.Errorf("invalid evaluation totals: the loss sums are out of range or inconsistent "+
-				"(row age group %d)", band+1)
+				"(age band %d)", band+1)
 		}
 	}
 	if !validMoments(m.Gain, all.Count) {

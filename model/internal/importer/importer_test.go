@@ -242,9 +242,9 @@ func TestInputsAreMatchedByNameOrElseInOrder(t *testing.T) {
 	s.in = Input{Shape: []int{2},
 		Columns: []Column{{Name: "y", Width: 1}, {Name: "b", At: 1, Width: 1}}}
 	s.refused(t, "name all of the graph's inputs")
-	s.refused(t, `has no columns for the model's inputs ["x"]; add a column`)
+	s.refused(t, `has no columns for the model's inputs ["x"]; add a feature`)
 	s.in = Input{Shape: []int{1}, Columns: []Column{{Name: "x", Width: 1}}}
-	s.refused(t, `has no columns for the model's inputs ["y"]; add a column`)
+	s.refused(t, `has no columns for the model's inputs ["y"]; add a feature`)
 }
 
 func TestIDsMayComeAsFloats(t *testing.T) {

@@ -176,7 +176,7 @@ func TestRecipientsAreVerified(t *testing.T) {
 		"another root": {fedtest.EpochKey(t, stranger, "test", "c1", nil), "epoch key of c1"},
 		"a node":       {fedtest.EpochKey(t, other, "test", "c1", nil), "issued to node c1"},
 		"another coordinator": {fedtest.EpochKey(t, cred, "test", "c2", nil),
-			"certified for coordinator c1"},
+			"issued to coordinator c1"},
 		"another cluster": {fedtest.EpochKey(t, cred, "tost", "c1", nil), "epoch key of c1"},
 		"another epoch": {fedtest.EpochKey(t, cred, "test", "c1",
 			func(k *choirv1.EpochKey) { k.Epoch++ }),

@@ -71,7 +71,7 @@ func TestTasksKeepToTheirWindows(t *testing.T) {
 		t.Errorf("the node judges on %d rows, but needs 5 to vote", u.Weight)
 	}
 	_, err := b.work(t.Context(), within(task, 1_000_001))
-	nodetest.WantError(t, err, "1000001 millionths")
+	nodetest.WantError(t, err, "1000001 ppm")
 }
 
 func TestPrivateJobsIgnoreWindows(t *testing.T) {

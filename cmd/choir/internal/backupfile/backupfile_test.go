@@ -58,7 +58,7 @@ func TestBackupHints(t *testing.T) {
 		err  error
 		hint string
 	}{
-		"rows": {restore(full, whole.Bytes(), unlock), "delete the node's existing imports"},
+		"rows": {restore(full, whole.Bytes(), unlock), "first delete the node's existing imports"},
 		"wrong key": {restore(empty, whole.Bytes(), seal.Unlock{Passphrase: "wrong"}),
 			"pass the age identity file"},
 		"cut": {restore(empty, whole.Bytes()[:whole.Len()-1], unlock), "use another copy"},
