@@ -21,7 +21,7 @@ import (
 const maxOlderNodeNames = 3
 
 // addOlderNodes adds a list of outdated nodes to a status reply. A node is outdated if its protocol
-// version is below the than argument; 0 means protocol.Current.
+// version is lower than the given one (`than`), which defaults to protocol.Current if it is 0.
 //
 // The reply also gives the federation's protocol version. Just after an upgrade, all coordinators
 // may support the newest version without having switched to it yet. addOlderNodes then waits

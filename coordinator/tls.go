@@ -15,7 +15,7 @@ import (
 // rootCache caches the list of current and earlier root certificates, together with the inputs from
 // which it was built.
 type rootCache struct {
-	present []byte // the state's current root certificate
+	present []byte // the current root certificate in the replicated state
 	own     *x509.Certificate
 	roots   seal.Lineage
 }

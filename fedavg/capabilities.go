@@ -13,8 +13,8 @@ import (
 // keep this information, and compatibility errors need it.
 type explicitSettings struct {
 	strategy, rule string // names as given in the settings
-	// Each field is true if the user gave the setting of that name. The compression field ignores
-	// compression.codec and compression.histograms.
+	// Each field is true if the user gave the setting of that name. For `compression`, the
+	// subsettings `codec` and `histograms` do not count.
 	epochs, batch, local, compression bool
 	settings                          bool
 }
@@ -67,7 +67,7 @@ func (a *Algorithm) strategyPart() capability.Part {
 	if needs.Each {
 		p.Needs |= capability.Deltas | capability.SingleUpdates
 	}
-	// A strategy that needs public inputs trains on the server, so it cannot use an external model.
+	// A strategy that needs public rows trains on the coordinator, so it requires a built-in model.
 	if needs.Public {
 		p.Needs |= capability.Native
 	}
@@ -103,9 +103,10 @@ func (a *Algorithm) rulePart() capability.Part {
 		Or("use rule mean")
 	p.Name = "robust rule " + cmp.Or(a.explicit.rule, "of this job")
 	if a.Trusts() {
-		// With this rule, the server trains the model itself to obtain a trusted update. That
-		// update is never stale and uses no per-node state. The rule therefore requires a built-in
-		// model, synchronous rounds, and a strategy that keeps no state on nodes.
+		// With this rule, the coordinator trains the model itself to obtain a trusted update, so
+		// the model must be built in. The trusted update is never stale and uses no per-node state.
+		// The rule therefore also requires synchronous rounds and a strategy that keeps no state on
+		// nodes.
 		p.Needs |= capability.Native | capability.Rounds | capability.NoMemory
 	}
 	return p

@@ -81,7 +81,7 @@ type AvailabilitySettings struct {
 	Zones int `json:"zones,omitempty" yaml:"zones" usual:"24"`
 }
 
-// modelsTime reports whether training or transfers take time.
+// modelsTime reports whether the settings simulate the duration of training or transfers.
 func (s *FleetSettings) modelsTime() bool {
 	return s.Speed.Examples > 0 || s.Bandwidth.Down > 0 || s.Bandwidth.Up > 0 ||
 		s.Bandwidth.Latency > 0

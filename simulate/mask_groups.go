@@ -91,9 +91,9 @@ func (b *testbed) Leaves(name string, round uint64, step string) bool {
 // roundRequirements returns the minimum cohort size and the maximum number of attempts per round
 // for a masked experiment.
 //
-// When a run is interrupted, nodes lose their secure aggregation secrets and the round must be
-// retried, so many attempts are allowed. The minimum cohort size is high, so that an interrupted
-// round is retried instead of continuing with only some of its groups.
+// Both are high in order to cope with interruptions of the experiment, in which nodes lose their
+// secure aggregation secrets. The high minimum cohort makes an interrupted round fail rather than
+// continue with only some of its groups. The many attempts then allow the round to be retried.
 func (c *secureAggregator) roundRequirements() (minN, attempts int) {
 	const interruptions = 100 // Each interruption of the run uses up one attempt at the current round.
 	if len(c.expectedUpdates) > 0 {

@@ -51,8 +51,8 @@ func (s *State) reasonAfterRecall(j *Job) (reason *reasons.Reason, recall string
 		recall += fmt.Sprintf(", and nodes now receive release %d", newest.Version)
 	}
 	if j.Wakes > 0 && j.Served == made.Variants[0].Blob && j.Why().Is(reasons.NotReleased) {
-		// The stored reason explains that the last run did not replace the served release. That
-		// release has since been recalled, so omit the reason.
+		// The job's stored reason says that its last run did not replace the served release. That
+		// release has since been recalled, so the reason is out of date. Omit it.
 		return nil, recall
 	}
 	return j.Why(), recall

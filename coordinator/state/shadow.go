@@ -92,8 +92,8 @@ func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	return nil
 }
 
-// smallerThanFile trims a chain of patches from the oldest end, until the remaining patches
-// together are smaller than the full model file. The file argument is that file's size in bytes.
+// smallerThanFile drops the oldest patches of a chain until the rest add up to fewer bytes than the
+// full model file. `file` is the size of that file.
 func smallerThanFile(chain []Difference, file uint64) []Difference {
 	start, sum := len(chain), uint64(0)
 	for start > 0 && len(chain)-start < shadow.MaxChain && sum+chain[start-1].Bytes < file {

@@ -1,4 +1,4 @@
-// Command rule runs an experiment with a custom aggregation rule.
+// Command rule is an example program that runs an experiment with a custom aggregation rule.
 package main
 
 import (
@@ -10,13 +10,14 @@ import (
 	"choir.example/simulate"
 )
 
-// middle returns, for each coordinate, the midpoint between the smallest and the largest value.
+// middle is an aggregation rule. For each coordinate, it takes the midpoint between the smallest
+// and the largest value among the updates.
 type middle struct{}
 
 // Check implements fedavg.Rule. It accepts any number of updates.
 func (middle) Check(updates int) error { return nil }
 
-// Needs implements fedavg.Rule. This rule reads only the vectors.
+// Needs implements fedavg.Rule. This rule needs nothing but the nodes' update vectors.
 func (middle) Needs() fedavg.RuleNeeds { return fedavg.RuleNeeds{} }
 
 // Combine implements fedavg.Rule.

@@ -97,8 +97,7 @@ func (c ClusteredInterval) Margin(a, b []RowScore, clusterings ...[]int32) (_ fl
 }
 
 // marginOfSum returns the margin of error of a sum of independent, zero-mean terms. It uses
-// Student's t distribution, with the number of terms as the sample size, or the rows argument if
-// that is smaller.
+// Student's t distribution with a sample size of min(len(terms), rows).
 func (c ClusteredInterval) marginOfSum(terms []float64, rows int) float64 {
 	squares, n := 0.0, float64(min(len(terms), rows))
 	for _, term := range terms {
@@ -124,8 +123,9 @@ func (a Aggregate) influences(rows []RowScore) (each []float64, effectiveRows in
 	}
 	mean, slope := sum/weights, 1.0
 	switch {
-	// For an AUC, the rows of either class give a complete estimate on their own, but each class
-	// has only half of the total weight. A row's influence is therefore doubled.
+	// The AUC is the mean score of the positive rows, and also that of the negative rows. A row
+	// therefore affects the AUC through its share of its own class's weight. Each class has half of
+	// the total weight, so the factor is 2.
 	case a == MeanPlacement:
 		slope, effectiveRows = 2, min(positives, effectiveRows-positives)
 	case a == RootMean && mean > 0:

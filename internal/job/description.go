@@ -142,7 +142,7 @@ type Description struct {
 	KeepModels uint32 `yaml:"keep_models"`
 }
 
-// Values of the release key.
+// The valid values of a job's `release` setting.
 const (
 	ReleaseLast = "last"
 	ReleaseBest = jobspec.ReleaseBest

@@ -6,12 +6,12 @@ import (
 	"choir.example/model/kernel"
 )
 
-// chunkTokens is the number of tokens that are processed at a time, after the keys and values of
-// all tokens have been computed.
+// chunkTokens is the number of tokens that the encoder processes at a time. Only the attention keys
+// and values are computed for all tokens in advance.
 const chunkTokens = 64
 
-// scratch holds the working buffers for encoding one text. Its tokens field is the capacity in
-// tokens.
+// scratch holds the working buffers for encoding one text. `tokens` is the number of tokens that
+// the buffers can hold.
 type scratch struct {
 	tokens int
 	x      []float32 // a vector for each token
@@ -22,8 +22,8 @@ type scratch struct {
 	quantised               []int8
 }
 
-// floatBufferLens returns the lengths of the scratch buffers x, qkv, keys, y, intermediate and
-// scales.
+// floatBufferLens returns the lengths of the six float32 buffers in a scratch struct, in the order
+// of its fields.
 func floatBufferLens(d *encoderConfig, tokens int) [6]int {
 	return [...]int{tokens * d.Dim, 3 * tokens * d.Dim, paddedTokens(tokens) * d.Dim / d.Heads,
 		chunkTokens * d.Dim, chunkTokens * max(d.Inner, paddedTokens(tokens)), chunkTokens}

@@ -2,8 +2,8 @@ package kernel
 
 import "math"
 
-// DotColumns is the maximum row length for AddDots. Up to this length, dot products of integers on
-// the quantisation grid are exact in float64, which the assembly uses.
+// DotColumns is the maximum row length for AddDots. The assembly implementation computes in
+// float64. Up to this length, its dot products of quantised integers are exact.
 const DotColumns = 512
 
 // Each row in the scratch buffer of AddDots is padded to a multiple of dotPadding elements. Rows

@@ -194,7 +194,8 @@ func (t nextItemTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(t, outputs, y)
 }
 
-// Within reports whether the variant's NDCG@10 is at most ppm millionths below the reference's.
+// Within reports whether the variant's NDCG@10 is close enough to the reference model's. `ppm` is
+// the largest allowed decrease, in millionths.
 func (nextItemTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if reference.Examples == 0 || variant.Examples == 0 || len(reference.Sums) > defaultTopK ||
 		len(variant.Sums) > defaultTopK {
@@ -278,9 +279,9 @@ func topK(scores []float32, n int) []int {
 // excludedScore is the score that marks an item as excluded from recommendations.
 var excludedScore = float32(math.Inf(-1))
 
-// LeaveOut prevents items that a customer already has from being recommended, by setting their
-// scores in outputs to -Inf. has[i] lists these items for row i, and has may be empty. The lists
-// are passed separately because a customer may have more items than fit in the history column.
+// LeaveOut prevents the items that a customer already has from being recommended. It sets their
+// scores in `outputs` to -Inf. `has` is either empty or lists these items for each row. The row's
+// history column is not used for this, because it may be too short to hold all of the items.
 func LeaveOut(outputs []float32, has [][]int32) {
 	for i, items := range has {
 		ids := len(outputs) / len(has)
@@ -290,9 +291,9 @@ func LeaveOut(outputs []float32, has [][]int32) {
 	}
 }
 
-// RuledOut returns the items that must not be recommended for each row. These are the items that
-// the row's customer already has, which the caller passes in. It returns nil if the task allows
-// such items to be recommended again.
+// RuledOut returns, for each row, the items that must not be recommended. These are the items that
+// the row's customer already has (`has`). It returns nil if the task allows such items to be
+// recommended again.
 func RuledOut(t Task, has [][]int32) [][]int32 {
 	if recommender, ok := t.(nextItemTask); ok && recommender.repeats {
 		return nil

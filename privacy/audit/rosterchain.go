@@ -26,10 +26,10 @@ type RosterLink struct {
 	Resignation []byte `json:",omitempty"`
 }
 
-// Follows reports whether the link's roster may replace a trusted roster (held). It must have a
-// higher version, and a majority of the trusted coordinators must have signed it. Follows checks
-// keys but not certificates, because the certificates in old rosters expire. The last roster of a
-// sequence must therefore also pass Verify.
+// Follows reports whether the link's roster may replace the currently trusted roster (`held`). The
+// new roster needs a higher version and the signatures of a majority of the trusted coordinators.
+// Follows checks signatures but not certificates, because the certificates in old rosters expire.
+// The caller must therefore also call Verify on the last roster of a sequence.
 func (l RosterLink) Follows(held Roster) bool {
 	if l.Roster.Cluster != held.Cluster || l.Roster.Version <= held.Version {
 		return false
@@ -98,9 +98,9 @@ func (r Roster) pin(t *seal.Token) []byte {
 	return sum[:tokenPinBytes]
 }
 
-// members returns the same encoding as Message, but with only the first certificate of each
-// coordinator's chain. It omits cross-certificates from earlier roots, because the roster in a
-// Restored record has none.
+// members encodes the roster like Roster.Message, but keeps only the first certificate of each
+// coordinator's chain. The rest of a chain are cross-certificates from earlier roots. They are
+// dropped because the roster in the record of a restore (Restored) has none.
 func (r Roster) members() []byte {
 	r.Coordinators = slices.Clone(r.Coordinators)
 	for i, c := range r.Coordinators {

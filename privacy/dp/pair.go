@@ -16,8 +16,9 @@ type dominatingPair struct {
 	low, high float64 // range of privacy losses that the discretisation covers
 }
 
-// newPair returns the worst-case pair of output distributions for one step of an event. It chooses
-// the range of privacy losses so that a loss above the range has a probability of at most tail.
+// newPair returns the worst-case pair of output distributions for one step of the mechanism e. It
+// also chooses the range of privacy losses to cover. `tail` bounds the probability of a loss above
+// that range.
 func newPair(e Event, adding bool, tail float64) dominatingPair {
 	shift := 1 / e.Multiplier
 	logRatio := func(z float64) float64 {

@@ -66,8 +66,8 @@ func (k *EpochKey) Sign(cluster, coordinator string, by ed25519.PrivateKey) []by
 	return Sign(by, domainEpoch, epochMessage(cluster, coordinator, k.Epoch, k.Recipient()))
 }
 
-// VerifyEpochKey reports whether sig is a valid result of EpochKey.Sign. The key argument is the
-// coordinator's certified key, and recipient is the epoch's public key.
+// VerifyEpochKey reports whether sig is a valid result of EpochKey.Sign. `key` is the public key
+// from the coordinator's certificate, and `recipient` is the public half of the epoch key.
 func VerifyEpochKey(
 	key ed25519.PublicKey, cluster, coordinator string, epoch uint64, recipient string, sig []byte,
 ) bool {

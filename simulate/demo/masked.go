@@ -25,8 +25,8 @@ func (m *Masks) String() string {
 		sums, m.Threshold)
 }
 
-// enableMasks enables secure aggregation in the demo's job. If the leader is to be killed, that
-// happens after the updates are collected and before their sum is unmasked.
+// enableMasks enables secure aggregation in the demo's job. If the demo kills the leader, it is set
+// to do so after the updates are collected and before their sum is unmasked.
 func (d *demo) enableMasks() error {
 	if d.kill != nil {
 		d.kill.At("confirm")

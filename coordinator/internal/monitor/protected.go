@@ -38,9 +38,9 @@ func whyProtected(s *state.State, r state.Release) string {
 	return ""
 }
 
-// isProtected reports whether a node must not send metrics about a model, because a masked or
-// private job may have produced the model's newest release or the node's own release. The held
-// argument is the version that the node has installed, or 0 if it has none.
+// isProtected reports whether a node must not send metrics about a model. This is the case if a
+// masked or private job may have produced the model's newest release, or the release that the node
+// has installed. `held` is the installed version, or 0 if there is none.
 func isProtected(s *state.State, model string, held uint64) bool {
 	newest, ok := s.Newest(model)
 	if !ok || whyProtected(s, newest) != "" {
@@ -84,8 +84,8 @@ func (a *assessor) redact(n Node) {
 	for _, m := range n.Report.GetModels() {
 		held[m.Model] = m.Version
 		if m.VerifiedOnly && c.Withheld == "" {
-			// This text must match the reason that a node with protected rows sends itself. Nodes
-			// are grouped by the text of their reason when they are counted.
+			// A node with protected rows sends this same text as its reason. The two texts must
+			// match, because nodes are counted per reason text.
 			c.Withheld = "its rows are protected"
 		}
 	}

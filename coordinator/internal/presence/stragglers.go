@@ -10,10 +10,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// These constants bound how long a round waits for a node that has stopped making progress. The
-// wait is waitFactor times as long as the node has already worked on the attempt, clamped to the
-// range from minStall to maxStall. While fewer nodes than the minimum cohort have responded, the
-// longer IfNeeded bounds apply. They are long enough for the node's router to reboot.
+// These constants limit how long a round waits for a node that has stopped making progress. The
+// wait is the time that the node has already worked on the attempt, multiplied by waitFactor. It is
+// normally kept between minStall and maxStall. Until the minimum cohort has responded, the longer
+// limits minStallIfNeeded and maxStallIfNeeded apply instead. They leave time for the node's router
+// to reboot.
 const (
 	minStall, maxStall                 = 3 * time.Second, time.Minute
 	minStallIfNeeded, maxStallIfNeeded = 30 * time.Second, 5 * time.Minute
@@ -22,7 +23,8 @@ const (
 const (
 	// minWait is the minimum time that a round waits for a node, however fast the node was before.
 	minWait = 2 * time.Second
-	// A round waits for a node for waitFactor times as long as the node needed last time.
+	// waitFactor multiplies a node's last response time to give the time that a round waits for the
+	// node.
 	waitFactor = 4
 )
 
@@ -33,12 +35,13 @@ type Step struct {
 	// Step is the step of the secure aggregation protocol. It is STEP_UNSPECIFIED in an unmasked
 	// round, which has only one step.
 	Step choirv1.Step
-	// Adopted is true if a masked round reuses keys and groups that the nodes prepared during the
-	// previous round. Nodes normally train during STEP_KEYS, but in such a round they train during
-	// this step. The step therefore uses the time limits of STEP_KEYS.
+	// Adopted is true if a masked round skipped its key exchange (STEP_KEYS), because the nodes
+	// prepared keys and groups during the previous round. Nodes normally train during the key
+	// exchange, but in such a round they train during this step. This step therefore gets the time
+	// limits of the key exchange.
 	Adopted bool
-	// Timed is true if the nodes' response times should be recorded. They are valid only if the
-	// current leader saw the step start.
+	// Timed is true if the nodes' response times should be recorded. The times are accurate only if
+	// the step started under the current leader.
 	Timed bool
 
 	Nodes         int // number of nodes that are asked to respond
@@ -56,7 +59,7 @@ type StepWaiter struct {
 	step    timedStep
 	timed   bool // see Step.Timed
 	// busy is the time that the coordinators may need to handle one call from every node in the
-	// step. Waits are extended by this time.
+	// step. It is added to the time limits for the nodes.
 	busy     time.Duration
 	duration time.Duration // the job's round duration
 	// grouped is true in the later steps of a masked round, when the nodes have computed their
@@ -68,10 +71,10 @@ type StepWaiter struct {
 
 	jobs map[string]*state.Job
 	open time.Duration // time since the step started
-	// seenAt is the time from the start of the step to the last refresh of cohortView.
+	// seenAt is when the nodes' statuses were last fetched, measured from the start of the step.
 	seenAt    time.Duration
 	lastBatch time.Duration
-	enough    bool // enough is true once at least the minimum cohort of nodes has responded.
+	enough    bool // true once the minimum cohort has responded
 	// enoughAt is the time from the start of the step until the minimum cohort had responded.
 	enoughAt time.Duration
 }
@@ -89,8 +92,8 @@ func (p *Tracker) BeginStep(s Step) *StepWaiter {
 	}
 }
 
-// Note records the nodes whose responses have just arrived. The open argument is the time since the
-// step started, and the enough argument is true if the minimum cohort has responded.
+// Note records the nodes whose responses have just arrived. `open` is the time since the step
+// started. `enough` is true if the minimum cohort has responded.
 func (p *StepWaiter) Note(s *state.State, open time.Duration, arrived []string, enough bool) {
 	p.jobs, p.open = s.Jobs, open
 	if len(arrived) > 0 {
@@ -121,8 +124,8 @@ func (p *StepWaiter) ShouldStop(nodes []string) bool {
 	return true
 }
 
-// Refresh fetches the status of the nodes from all coordinators. The open argument is how long the
-// attempt has been open, and the began argument is the start time of the step.
+// Refresh fetches the status of the nodes from all coordinators. `open` is the time since the
+// attempt was opened, and `began` is the start time of the step.
 func (p *StepWaiter) Refresh(
 	ctx context.Context, s *state.State, open time.Duration, began time.Time,
 ) {
@@ -207,9 +210,10 @@ func (p *StepWaiter) isProgressing(node string) bool {
 		return false
 	}
 	own := attempt.Of(one.Progress.Key) == p.key
-	// The node is busy with another job. Keep waiting for it if either job is a query. A query has
-	// only one round, so the node could not contribute to it later. Conversely, answering a query
-	// must not make the node miss a round of another job.
+	// The node is busy with another job. Keep waiting for it in two cases:
+	//
+	//   - This job is a query. A query has only one round, so the node cannot contribute later.
+	//   - The other job is a query. Answering a query must not make the node miss this round.
 	if !own && !one.Left && p.open < p.duration && one.Stalled < minStallIfNeeded &&
 		(p.jobs[p.key.Job].IsQuery() || p.jobs[one.Progress.Key.GetJob()].IsQuery()) {
 		return true

@@ -34,8 +34,8 @@ const (
 	// its last call has ended.
 	Window = MaxPoll + 15*time.Second
 	// ReturnWindow is how long a node is still treated as present (available for tasks) after its
-	// last connection has closed. The node may only be switching to another coordinator. To allow
-	// for slow connections, returnTrips times the node's round-trip time is added.
+	// last connection has closed. The node may just be switching to another coordinator. For slow
+	// connections, this time is extended by a few network round trips (returnTrips).
 	ReturnWindow = 2 * time.Second
 	returnTrips  = 5
 	// MoveTime is the time that a node is allowed for switching to another coordinator after its
@@ -75,7 +75,7 @@ type Tracker struct {
 
 	mu    sync.Mutex // guards the fields below
 	nodes map[string]*nodeRecord
-	// merged caches the nodes' health reports from the last call to Conditions.
+	// merged caches the nodes' health reports, as last returned by Tracker.Conditions.
 	merged map[string]Condition
 	// unsaved is true if a health report has changed since the reports were last saved.
 	unsaved   bool
@@ -115,8 +115,8 @@ type nodeRecord struct {
 	confirmed time.Time
 	// reconnected is true if the node has reconnected since it last sent its health report.
 	reconnected bool
-	// awaited is the time since which the coordinator has been waiting for a new health report from
-	// a restarted node. It is zero if no report is awaited.
+	// awaited is when the coordinator started waiting for a new health report from a restarted
+	// node. It is zero if the coordinator is not waiting for one.
 	awaited time.Time
 }
 
@@ -224,9 +224,9 @@ func (p *Tracker) NoteConnection(node string, connected bool) {
 	r.ended = p.cfg.Now()
 }
 
-// Recent returns the status of the nodes that this coordinator has seen within the given time or
-// Window, whichever is longer. The status includes whether each node can participate in the given
-// job.
+// Recent returns the status of each node that this coordinator has seen recently, including whether
+// the node can participate in the given job. It looks back for the duration `within`, but at least
+// for the constant Window.
 func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Statuses {
 	p.mu.Lock()
 	defer p.mu.Unlock()

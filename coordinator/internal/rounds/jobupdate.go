@@ -49,8 +49,8 @@ func (rs *Rounds) PrepareUpdate(
 	if err != nil {
 		return err
 	}
-	// Check the schema only if the settings change. Submitting the current settings again is how an
-	// operator withdraws a pending change.
+	// Skip the schema check if the settings are unchanged. An operator resubmits the current
+	// settings in order to withdraw a pending change.
 	if len(changes) > 0 && !req.Narrow {
 		if err := rs.checkNotNarrower(ctx, j, now); err != nil {
 			return err
@@ -108,8 +108,8 @@ func (rs *Rounds) loadSchema(ctx context.Context, spec *choirv1.JobSpec) error {
 
 const newJobHint = "submit a new job with a different name"
 
-// checkSameTask returns an error if a job's new settings (next) change its table, label or unit, or
-// add or remove its schema.
+// checkSameTask returns an error if a job's new settings (`next`) change its table, its label or
+// its privacy unit. Adding or removing the schema is also an error.
 func (p *ParsedJob) checkSameTask(next *ParsedJob) error {
 	was, now := p.Schema, next.Schema
 	switch {
@@ -152,8 +152,8 @@ func (p *ParsedJob) checkShape(next *ParsedJob) error {
 	return nil
 }
 
-// keepStart copies the starting model from the original job (was) into the updated job (p). It
-// keeps the initial weights only if they still fit the architecture.
+// keepStart copies the starting model from the job's old settings (`was`) to its new settings (p).
+// It keeps the initial weights only if they fit the new architecture.
 func (p *ParsedJob) keepStart(was *ParsedJob) error {
 	named, own := p.spec.Start, was.spec.Start
 	if named != nil && (named.Model != own.GetModel() ||
@@ -228,9 +228,8 @@ func (rs *Rounds) updateIsDue(ctx context.Context, s *state.State, j *state.Job)
 }
 
 // whyUpdateWaits explains why a pending change to a job's settings cannot take effect yet, or
-// returns "" if it can. In addition to the checks of State.WhyUpdateWaits, it checks the nodes'
-// current status. Enough nodes must run a version of choir that supports the first run with the new
-// settings.
+// returns "" if it can. It extends State.WhyUpdateWaits with one more condition: enough nodes must
+// have a version of choir that supports the new settings' first run.
 func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.Job) string {
 	if why := s.WhyUpdateWaits(j); why != "" || !j.BetweenRuns() || !j.UpdateNeedsPlan() {
 		return why
@@ -295,9 +294,11 @@ func (rs *Rounds) DescribeUpdate(
 	return out, nil
 }
 
-// PreviewUpdate predicts how a job's first run with its new settings would start. It sets
-// out.Replaces if the run would replace the served release without being compared with it. It sets
-// out.Anew if the run would train from scratch. It loads the served model to determine this.
+// PreviewUpdate loads the served model, and predicts how a job's first run with its new settings
+// would start. It sets two fields of `out`:
+//
+//   - Replaces, if the run's model would replace the served release without a comparison.
+//   - Anew, if the run would train from scratch.
 func (rs *Rounds) PreviewUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobUpdate,
 ) error {

@@ -11,9 +11,9 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Set applies an assignment PATH=VALUE to a struct. PATH is the dotted name of a key, with
+// Set applies an assignment PATH=VALUE to a struct. PATH is the dotted name of a setting, with
 // zero-based indexes for list items. VALUE is YAML, and null resets the field to its zero value.
-// The from argument names the flag that supplied the assignment, for use in error messages.
+// `from` is the name of the flag that supplied the assignment, for use in error messages.
 func Set(from, assignment string, into any) error {
 	path, text, ok := strings.Cut(assignment, "=")
 	if path = strings.TrimSpace(path); !ok || path == "" {
@@ -50,10 +50,10 @@ func Set(from, assignment string, into any) error {
 	return nil
 }
 
-// CheckZeros returns an error if a PATH=VALUE assignment has left all values of a section at zero.
-// It checks only sections in which all zeros mean "use the defaults", because the user's zeros
-// would be silently ignored there. Call it after all assignments, because a later assignment may
-// set another value in the section.
+// CheckZeros returns an error if a PATH=VALUE assignment sets zeros that would be silently ignored.
+// This happens in some configuration sections, which use their defaults if all of their values are
+// zero. Call CheckZeros after all assignments, because a later one may set another value in the
+// section.
 func CheckZeros(from, assignment string, of any) error {
 	path, _, _ := strings.Cut(assignment, "=")
 	v, at := reflect.ValueOf(of).Elem(), ""

@@ -10,21 +10,21 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A wrong key causes harm only at a later import: if different rows can share a key, the export is
-// rejected or its rows overwrite others. Having no key is safer, because overlapping rows are only
-// counted twice, with a warning. Columns therefore become the key only if their names or structure
-// imply that they are unique.
+// Choosing the wrong key column does harm at a later import. If different rows then have the same
+// key, the file is rejected or its rows overwrite others. Having no key column is safer: rows that
+// are imported again are merely counted twice, with a warning. A key is therefore inferred only if
+// the columns' names or structure imply that it is unique.
 
 const (
-	// A key is inferred only from at least this many rows. With fewer, values may be unique by
-	// coincidence.
+	// minKeyRows is the minimum number of rows needed to infer a key column. In a shorter file, a
+	// column's values may be unique by coincidence.
 	minKeyRows = 20
-	// A customer id can be the key only with at least this many rows. With fewer, each customer may
-	// appear once by coincidence.
+	// minPeopleRows is the minimum number of rows needed to choose a customer id as the key column.
+	// In a shorter file, each customer may appear only once by coincidence.
 	minPeopleRows = 100
-	// seriesEvidence guards against adding a column to a time series key that is unique only by
-	// coincidence. The number of duplicate keys is estimated as if the column's values were random.
-	// The column is accepted only if that estimate is at least seriesEvidence.
+	// seriesEvidence prevents choosing a time series key that is unique only by coincidence. For
+	// each column of the key, fillsGrid estimates how many duplicate keys there would be if the
+	// column's values were random. Each estimate must be at least seriesEvidence.
 	seriesEvidence = 10
 	seriesColumns  = 8 // maximum number of candidate columns for a time series key
 )
@@ -144,8 +144,9 @@ func (p *profile) identifierRank() (rank int) {
 // This is the case if its name suggests a row number, or if in some file its numbers start near 1
 // and have few gaps.
 func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
-	// A counter starts at 10 or below, and reaches at most 10 times the number of rows. This allows
-	// for gaps, because the export may have been filtered.
+	// The first number of a row counter is at most 10 (`start`). Its last number is at most 10
+	// times the number of rows (`sparse`). This allows for gaps, because the export may have been
+	// filtered.
 	const start, sparse = 10, 10
 	counts := rowNumbers.MatchString(s.name)
 	c.each(s, func(e *nodeFile, p *profile) {
@@ -190,8 +191,8 @@ func (c *collection) series(
 	if !c.regular(when) || slices.ContainsFunc(c.columns, (*sharedColumn).groupsLines) {
 		return nil
 	}
-	// level holds the combinations of columns of the current size. Each combination is a list of
-	// indices into the candidate columns (things).
+	// Try all combinations of one, two and then three candidate columns. `level` holds the
+	// combinations of the previous size, each as a list of indices into `things`.
 	level := [][]int{nil}
 	for range 3 {
 		var wider [][]int
@@ -264,14 +265,14 @@ func (c *collection) regular(when *sharedColumn) bool {
 }
 
 // fillsGrid reports whether a candidate key for time series, such as date and shop, is unique by
-// design rather than by coincidence. The file must have rows for a large fraction of all
-// combinations of time and series. The last argument lists the columns that identify a series. Each
-// is tested separately, because a column that distinguishes only a few otherwise equal rows may do
-// so by coincidence.
+// design rather than by coincidence. `when` is the time column, and `of` lists the columns that
+// identify a series. The file must have rows for a large fraction of all combinations of time and
+// series. In addition, each series column must distinguish many otherwise equal rows, because it
+// could distinguish a few by coincidence.
 func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
 	const minFilled = .2
-	// clashes holds, for each series column, the expected number of duplicate keys if that column's
-	// values were random.
+	// For each column that identifies a series, estimate how many duplicate keys there would be if
+	// the column's values were random.
 	clashes := make([]float64, len(of))
 	for i, e := range c.files {
 		rows, series := float64(e.rows), float64(c.countDistinct(i, of, false))
@@ -321,8 +322,8 @@ func (c *collection) countDistinct(file int, columns []*sharedColumn, untilRepea
 	return len(seen)
 }
 
-// keyed returns a copy of the draft's schema with the given key, and the columns that remain
-// ignored.
+// keyed returns a copy of the draft's schema in which the given columns form the key. It also
+// returns the columns that are still ignored.
 func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ignored) {
 	s, ignored := d.Schema, d.Ignored
 	for _, one := range slices.Backward(key) {
@@ -337,12 +338,12 @@ func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ig
 	return s, ignored
 }
 
-// asKey returns the definition of a feature column for use in the key. A key column must never map
-// two different values to the same number. The column therefore stops being an open category, so
-// that a table adds new values to its list rather than reading them as missing.
+// asKey adapts the definition of a feature column so that it can be a key column. A key column must
+// store different values as different numbers. It therefore cannot be an open category, which reads
+// all unlisted values as missing.
 //
-// Hashes can collide, so hashed ids are converted to a list of ids, unless they may identify
-// people. Such ids stay hashed, and the resulting schema fails validation.
+// Hashes can collide, so a column of hashed ids is changed to list its ids instead. Ids that may
+// identify people are an exception: they stay hashed, and the resulting schema fails validation.
 func (p *profile) asKey(c schemas.Column) schemas.Column {
 	c.Key, c.Open = true, false
 	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {
@@ -355,8 +356,8 @@ func (p *profile) asKey(c schemas.Column) schemas.Column {
 		slices.SortFunc(words, compareNatural)
 		c.Hashed, c.Categories, c.Min, c.Max = false, words, 1, float64(len(words))
 	}
-	// The column has nearly the maximum number of categories. Make it an id column, which can list
-	// more values.
+	// The column is close to the limit on the number of categories. Convert it to an id column,
+	// which allows more distinct values.
 	if c.Kind == schemas.Category && 10*len(p.words) > 9*schemas.MaxCategories {
 		c.Kind, c.Min, c.Max = schemas.ID, 1, float64(len(c.Categories))
 	}

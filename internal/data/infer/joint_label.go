@@ -54,8 +54,8 @@ func (c *collection) findLabel() (*sharedColumn, error) {
 	}
 	guess := all.guessLabel()
 	for _, e := range c.files {
-		// If a file has a positive class set, prefer the column in that file that contains this
-		// value.
+		// If the file's options name the label value that means true, prefer the column that
+		// contains this value.
 		if e.how.Positive != "" && e.guessLabel() != nil {
 			guess = e.guessLabel()
 		}
@@ -77,9 +77,10 @@ func (p *profile) hasWord(word string) string {
 	return ""
 }
 
-// guessPositive guesses which label value means true, if all files use the same two non-boolean
-// values. Otherwise it returns "". It also returns "" if some file has no row with the guessed
-// value, because an import would reject that file. The label then stays a category.
+// guessPositive guesses which of a label's two values means true. It returns "" unless all files
+// use the same two non-boolean values. It also returns "" if some file has no row with the guessed
+// value, because an import would reject that file. Without a guess, the label stays a category
+// column.
 func (c *collection) guessPositive(label *sharedColumn) string {
 	if !c.options.Assume || label.every((*profile).isBoolean) {
 		return ""
@@ -101,10 +102,10 @@ func (c *collection) guessPositive(label *sharedColumn) string {
 	return word
 }
 
-// givePositive sets the label value that means true (the positive class) in the format options of
-// each file that contains this value. A file without the value must use standard booleans that
-// cannot be misread, or else givePositive returns an error. For example, if the other files use 1
-// for false and 2 for true, a file whose only label is 1 is rejected.
+// givePositive records which label value means true (`positive`) in the format options of each file
+// that contains this value. Every other file must use standard booleans that cannot be misread, or
+// givePositive returns an error. For example, suppose that the files use 1 for false and 2 for
+// true. A file whose labels are all 1 is rejected, because its 1 would be read as true.
 func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	var theirs []string
 	c.each(label, func(e *nodeFile, p *profile) {

@@ -13,14 +13,14 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist)
-// and calls each for every image, numbered from 1. The callback may keep the row. Either file may
-// be compressed with gzip.
+// ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist).
+// It calls the callback with every image's number (from 1) and row. The callback may keep the row.
+// Either file may be compressed with gzip.
 //
-// Pixel k, counted from 0 in row-major order, becomes the value (0 to 255) of the numeric column
-// "pk". Apart from the pixels, the schema may only have its label. For a boolean label, positive (1
-// to 255) is the label value that means true; if positive is 0, the file's labels must be 0 or 1.
-// For a category label, the value in the file is the zero-based index of the category.
+// The pixels, in row-major order, become the numeric columns p0, p1 and so on, with values from 0
+// to 255. The only other column that the schema may have is the label. For a boolean label,
+// `positive` (1 to 255) is the value that means true. If `positive` is 0, the file's labels must be
+// 0 or 1. For a category label, the value in the file is the zero-based index of the category.
 //
 // ReadIDX returns an error if the two files do not match, are truncated, or are longer than their
 // headers declare.
@@ -64,8 +64,8 @@ func ReadIDX(
 	return errors.Join(x.end(), y.end())
 }
 
-// PixelSchema returns a schema for ReadIDX: numeric columns p0, p1 and so on from 0 to 255, and the
-// boolean label.
+// PixelSchema returns a schema for ReadIDX. It has a boolean label and one numeric column per pixel
+// (p0, p1 and so on), with values from 0 to 255.
 func PixelSchema(name string, pixels int, label string) (*schemas.Schema, error) {
 	s := &schemas.Schema{Name: name, Label: label, Unit: "image"}
 	for k := range min(pixels, schemas.MaxPixels+1) {
@@ -131,8 +131,8 @@ type IDXFile struct {
 	Size []int // the size of each dimension
 }
 
-// OpenIDX reads the header of an IDX file, which may be compressed with gzip. name describes the
-// contents, such as "images", for use in error messages.
+// OpenIDX reads the header of an IDX file, which may be compressed with gzip. `name` is what error
+// messages call the file, such as "images".
 func OpenIDX(name string, r io.Reader, magic uint32, dimensions int) (*IDXFile, error) {
 	plain, err := parse.WithoutGzip(r, true)
 	if err != nil {
@@ -186,8 +186,8 @@ func (f *IDXFile) end() error {
 // MNIST, and bounds the memory that a forged header can waste.
 const maxReserved = 1 << 26
 
-// Scaled reads all elements of the file, each of the given size in bytes, and returns every byte
-// multiplied by factor.
+// Scaled reads the file's data and returns every byte as a float32, multiplied by `factor`. `bytes`
+// is the size of one image or label.
 func (f *IDXFile) Scaled(bytes int, factor float32) ([]float32, error) {
 	out := make([]float32, 0, min(f.Size[0]*bytes, maxReserved))
 	b := make([]byte, bytes)

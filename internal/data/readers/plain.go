@@ -14,13 +14,13 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// Plain converts a data file to canonical CSV, which every version of choir reads without format
-// options, so that it can be sent elsewhere. The output has the schema's columns except derived
-// ones, and omits the same invalid rows as Read.
+// Plain converts a data file to canonical CSV, so that it can be sent elsewhere. Every version of
+// choir reads canonical CSV without format options. The output has all of the schema's columns
+// except derived ones. It omits the same invalid rows as Read.
 //
-// If how.Growth is set, the output is meant for an import, so values that would extend the schema
-// are accepted; how.Growth itself is not modified. If the schema also sets Grow, the output is JSON
-// Lines, in which a row can omit a column.
+// Set the option `how.Growth` if the output is meant for an import. Plain then accepts values that
+// would extend the schema, but does not record them in `how.Growth`. If Schema.Grow is set too, the
+// output is JSON Lines instead of CSV, so that a row can omit a column.
 func (f Format) Plain(
 	r io.Reader, name string, s *schemas.Schema, how CSV, w io.Writer,
 ) (rows int, _ validate.Skipped, err error) {

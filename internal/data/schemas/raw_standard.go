@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Standardised converts rows of raw features x to standard features, and returns them with the
-// matching statistics. It also converts the labels or outputs y, because a long-tailed label is
-// log-transformed with standard inputs but not with raw inputs. If the inputs are not raw, it
-// returns t, x and y unchanged.
+// Standardised converts the features x from raw form (unscaled values) to standard form. It returns
+// the statistics for the standard form, the converted x and the converted y. The labels or outputs
+// y need converting because only the standard form applies a log transform to a long-tailed label.
+// If the schema does not use raw inputs, t, x and y are returned unchanged.
 func (t *Statistics) Standardised(x, y []float32) (_ *Statistics, _, _ []float32, _ error) {
 	if !IsRaw(t.schema) {
 		return t, x, y, nil

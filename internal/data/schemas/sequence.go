@@ -130,7 +130,7 @@ func (g *Gathering) Add(line int, row Row) error {
 	return nil
 }
 
-// Each fills in the history of every row and calls do for it, in time order.
+// Each fills in the history of every row and passes the row to the callback, in time order.
 func (g *Gathering) Each(do func(line int, row Row) error) error {
 	if at := g.time(); at >= 0 {
 		slices.SortStableFunc(g.events, func(a, b event) int { return cmp.Compare(a.row[at], b.row[at]) })
@@ -160,9 +160,9 @@ func (g *Gathering) time() int {
 	return -1
 }
 
-// gather fills history column i of the row with the ids from the same user's earlier rows. It then
-// records the row's own id for that user's later rows, unless the row's label is false. The map
-// holds the ids recorded so far for each user.
+// gather fills the row's history (column i) with the item ids from the same user's earlier rows. It
+// then adds the row's own item to that user's history, unless the row's label is false. `histories`
+// maps each user to the items seen so far.
 func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	c := &g.schema.Columns[i]
 	by, of := row[g.places[g.schema.column(c.By)]], row[g.places[g.schema.column(c.Of)]]
@@ -216,8 +216,8 @@ func (c *Column) ids(list []any, into []float64) error {
 	return c.newest(ids, into)
 }
 
-// newest validates the ids and writes the newest ones to the end of into, padded with leading
-// zeros.
+// newest validates the ids and copies the last ones, as many as fit, to the slice `into`. If there
+// are too few, it pads the start of the slice with zeros.
 func (c *Column) newest(ids, into []float64) error {
 	if len(ids) == 0 {
 		return c.none(into)

@@ -32,13 +32,13 @@ type Warning struct {
 	Column  string // empty if the warning applies to whole rows
 	Part    string // the file that contains Line, if the input has several files
 	Line    int    // 0 if the warning applies to all lines
-	Message string // contains no row values, because a table may store it
+	Message string // must not quote row values, because it may be stored
 	Hint    string
 
 	Pending Pending // how many numbers must be corrected to clear the warning
 
 	partial bool         // the jump in scale affects only some of the rows
-	code    reasons.Code // for a jump in scale: whether the numbers became larger or smaller
+	code    reasons.Code // for a sudden change of scale: whether it is up or down
 }
 
 // Kind is the category of a warning.
@@ -52,7 +52,7 @@ const (
 	BadHeader             // the header is missing, or has two rows
 	Formulas              // a workbook's formulas were never calculated
 	Notation              // values are ambiguous and may have been misread
-	Keys                  // different rows may share a key
+	Keys                  // different rows may have the same value in the key column
 	Emptied               // all numbers of a column are now 0 or missing
 	Dates                 // day and month may be swapped
 )
@@ -62,8 +62,8 @@ type Level int
 
 // The levels of warnings.
 const (
-	Possible Level = iota // never rejects a file
-	Likely                // statistical evidence; rejects the file if Review.Strict is set
+	Possible Level = iota // weak evidence; never rejects the file
+	Likely                // statistics suggest an error; rejects the file if Review.Strict is set
 	Certain               // cells would be misread; always rejects the file
 )
 
@@ -90,39 +90,41 @@ var (
 	ErrTotals = errors.New("this looks like a row of totals")
 )
 
-// Review holds the inputs and results of validating one file. The zero value has no history and
-// rejects a file only for Certain warnings.
+// Review holds the inputs and results of validating one file. The zero value knows nothing about
+// earlier imports, and rejects a file only for warnings of level `Certain`.
 type Review struct {
 	Past   map[string]*History // history per column; read-only
-	Strict bool                // Likely warnings also reject the file
+	Strict bool                // also reject the file for warnings of level `Likely`
 	// Recent holds, per column, the numbers that arrived just before this file. It is used when
 	// rows arrive in small batches.
 	Recent map[string][]float64
-	// Keyed is true if the table has a key column, so a file can update existing rows. Warnings
-	// about jumps in scale are then collected in Held. CheckChanges can replace them by checking
-	// only the new and changed values.
+	// Keyed is true if the table has a key column, so that a file can update existing rows.
+	// Warnings about sudden changes of scale are then deferred (see the Held field), so that
+	// CheckChanges can check just the new and changed values.
 	Keyed bool
 	Open  int // number of rows without a label
 	// Newest is the latest timestamp in the table's last rows, or zero if unknown.
 	Newest time.Time
-	// Daily is true if the table's last rows fall on several days within a few weeks. It is false
-	// for monthly data, for example.
+	// Daily is true if the table appears to hold daily data: its last rows are dated on several
+	// different days within a few weeks.
 	Daily bool
 
-	Notes  Notes     // result: metadata that the table should store
-	Warned []Warning // result: warnings that did not reject the file
-	Totals int       // result: number of skipped rows of totals
-	// result: warnings about jumps in scale, deferred to CheckChanges because Keyed is set
+	Notes  Notes     // output: metadata that the table should store
+	Warned []Warning // output: warnings that did not reject the file
+	Totals int       // output: how many rows were skipped because they hold totals
+	// Held is an output. If the table has a key column, warnings about sudden changes of scale are
+	// saved here instead of being reported; see CheckChanges.
 	Held []Warning
 
-	Sheet     string // result: the name of the sheet that was read, if the file is a workbook
-	OnlySheet bool   // result: no other sheet has values, not even a hidden one
+	Sheet     string // output: the name of the sheet that was read, if the file is a workbook
+	OnlySheet bool   // output: true if no other sheet, even a hidden one, has values
 
-	confirmed []Warning // jumps that the node owner has confirmed as correct
+	confirmed []Warning // changes of scale that the node owner has confirmed as correct
 }
 
-// Confirms reports whether the node owner's confirmation of this file also covers a stored warning.
-// That is the case if the file has a confirmed jump in scale in the same column and direction.
+// Confirms reports whether the node owner, by confirming that this file is correct, has also
+// confirmed an earlier stored warning. That is the case if both concern a sudden change of scale in
+// the same column and direction.
 func (r *Review) Confirms(stored reasons.Warning) bool {
 	return slices.ContainsFunc(r.confirmed, func(w Warning) bool { return w.ID() == stored })
 }
@@ -131,9 +133,8 @@ func (r *Review) Confirms(stored reasons.Warning) bool {
 const maxListed = 8
 
 // Decide returns an error if any warning rejects the file. Otherwise it returns the texts of the
-// warnings. The asIs argument is true if the user has confirmed that the file is correct. All
-// warnings are then dropped except those of kind Notation, which describe how values were
-// interpreted.
+// warnings. If `asIs` is true, the user has confirmed that the file is correct. Decide then ignores
+// all warnings except those about how ambiguous values were read (Notation).
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
 	var stops []string
 	r.Warned = nil

@@ -40,9 +40,9 @@ func (h histogram) bin(x float64) int {
 // such histogram improves the estimate by four or five decimal digits.
 const maxZoomBins = 1 << 16
 
-// edgesFor returns histogram edges for a column, using at most the given number of bins. The edges
-// have as many significant digits as fit, up to four, and extend at least ten times as far as the
-// column's range.
+// edgesFor returns the edges of a histogram for a column, with at most the given number of bins.
+// The edges have up to four significant digits, or fewer if there are not enough bins. The largest
+// edge is at least ten times the largest magnitude in the column's range.
 func edgesFor(c *schemas.Column, bins int) []float64 {
 	if c.Kind == schemas.Boolean {
 		return []float64{0, 1}
@@ -159,18 +159,18 @@ type Quantile struct {
 	// RankError is a guaranteed bound on the error of the estimate, as a fraction of all values. If
 	// Percent is 50 and RankError is 0.01, Value lies between the 49th and the 51st percentile.
 	RankError float64 `json:"rank_error"`
-	// Zoom is the range in which a follow-up query must request finer histogram bins for this
-	// quantile. The bins either improve the estimate or keep the precision that it already has.
-	// Zoom is nil if no finer bins are needed.
+	// Zoom is the range of values for which a follow-up query must request finer histogram bins.
+	// The query needs them either to improve this estimate or to avoid losing its current
+	// precision. Zoom is nil if no finer bins are needed.
 	Zoom *Zoom `json:"zoom,omitempty"`
 }
 
-// quantile estimates a quantile from each histogram of s, and returns the most precise estimate.
-// The number argument is the index of s in Plan.sketches, and count is how many values s
-// summarises.
+// quantile estimates a quantile from each histogram of the sketch, and returns the most precise
+// estimate. `number` is the sketch's index in Plan.sketches, and `count` is the number of values in
+// the sketch.
 func (s sketch) quantile(number int, sum []int64, count int64, percent float64) (best Quantile) {
 	best.RankError = math.Inf(1)
-	from, to := -math.MaxFloat64, math.MaxFloat64 // the true quantile lies between from and to
+	from, to := -math.MaxFloat64, math.MaxFloat64 // bounds on the true quantile
 	var used histogram
 	for _, h := range s {
 		value, missed, low, high := h.find(sum, percent*float64(count)/100)
@@ -182,9 +182,9 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	switch {
 	case best.RankError > Tolerance && from < to:
 		best.Zoom = &Zoom{float64(number), from, to}
-	// The estimate is precise only because this query requested finer bins around it. Other
-	// quantiles may need another follow-up query, so request the finer bins again. Otherwise that
-	// query would lose this estimate.
+	// This estimate is precise only because the query requested finer bins around it. Request those
+	// bins again, in case other quantiles need a follow-up query. Without them, the follow-up would
+	// make this estimate less precise.
 	case used.at != s[0].at:
 		best.Zoom = &Zoom{float64(number), used.edges[0], used.edges[len(used.edges)-1]}
 		if from < to {
@@ -197,8 +197,8 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 }
 
 // find locates the value at a given position (rank) in the sorted values. It returns the closest
-// bin edge, and the number of positions by which that edge misses the rank. The true value lies
-// between the results from and to.
+// bin edge, the distance in positions between that edge and the rank, and lower and upper bounds on
+// the true value.
 func (h histogram) find(sum []int64, rank float64) (edge, missed, from, to float64) {
 	bins, below, i := sum[h.at:h.at+h.bins()], 0.0, 0
 	for ; i < len(bins)-1 && below+float64(bins[i]) < rank; i++ {

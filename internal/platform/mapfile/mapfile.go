@@ -51,9 +51,9 @@ func (f *File) Close() error {
 	return unmap(b)
 }
 
-// Guard calls the read function and reports whether it completed. A disk error or a truncated file
-// can cause a memory fault while mapped memory is read. Guard then returns false instead of letting
-// the program crash.
+// Guard calls the given function and reports whether it completed. A disk error or a truncated file
+// can cause a memory fault while the function reads mapped memory. Guard then returns false instead
+// of letting the program crash.
 func Guard(read func()) (ok bool) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

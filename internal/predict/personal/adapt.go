@@ -14,8 +14,8 @@ import (
 const (
 	residualTrees = 20
 	// The output of the residual trees is multiplied by a scale factor, which is selected on the
-	// validation rows. If there are fewer than minValidationRows of them, cross-validation on the
-	// training rows is used as well. folds is the number of folds for that cross-validation.
+	// validation rows. With fewer than minValidationRows such rows, the selection also uses k-fold
+	// cross-validation on the training rows, where k is `folds`.
 	minValidationRows = 1000
 	folds             = 3
 )
@@ -42,8 +42,9 @@ func Adapt(
 	return e.Adapt(ctx, func() {})
 }
 
-// Adapt trains and returns the personal model. The examples cannot be reused afterwards. The result
-// is deterministic for the same rows in the same order. Adapt calls pause before growing each tree.
+// Adapt trains and returns the personal model. The examples cannot be reused afterwards. The same
+// rows in the same order always give the same model. Adapt calls the `pause` callback before it
+// grows each tree.
 func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	if len(e.train.y) == 0 {
 		return nil, ErrNoRows

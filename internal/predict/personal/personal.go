@@ -27,8 +27,8 @@ type Model struct {
 	Columns  []column
 	Residual forest `json:"Top"` // trees whose predictions are added to the release's outputs
 	Local    forest `json:"Own"` // trees that are trained from scratch on the node's rows
-	// Served holds the weights that combine the release and both forests when predictions are
-	// served. They are selected on all validation rows.
+	// Served holds the weights with which served predictions combine the release, the residual
+	// trees and the local trees. The weights are selected on all validation rows.
 	Served blend
 	// ByFold holds the weights that are used to evaluate the model on its own validation rows.
 	// Those rows are split into two folds (see Fold). The weights for each fold are selected on the

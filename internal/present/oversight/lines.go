@@ -23,7 +23,8 @@ const notRecordedText = "not recorded: the job is older than protocol version 3"
 const exactQueryText = "none: results are exact, and differences between several results can " +
 	"reveal rows; each node suppresses groups with fewer than 10 customers"
 
-// Lines formats the terms for display, followed by the changes that a pending update will make.
+// Lines formats a job's terms for display, followed by the changes that a pending job update will
+// make.
 func (t *Terms) Lines() []Line {
 	lines := t.currentLines()
 	if t.Update == nil {
@@ -32,8 +33,8 @@ func (t *Terms) Lines() []Line {
 	next := *t
 	next.setFromRecord(t.Update.record)
 	for _, l := range next.currentLines() {
-		// Do not list the "Rounds" line as a change of the pending job update. The "Recurrence"
-		// line already shows the rounds per run.
+		// List the lines that the pending job update changes. Skip the "Rounds" line, because the
+		// "Recurrence" line already shows the rounds per run.
 		if l.Name != "Rounds" && !slices.Contains(lines, l) {
 			lines = append(lines, Line{"Update", l.Name + " from the next run: " + l.Text})
 		}
@@ -87,9 +88,9 @@ func (t *Terms) String() string {
 	return b.String()
 }
 
-// scoped returns text if the audit log records the job's table, columns and other details (see
-// Terms.Complete). For a job that is older than protocol version 3, it returns a "not recorded"
-// notice instead.
+// scoped returns its argument unchanged if the audit log records the job's table, columns and other
+// details (see Terms.Complete). Jobs from before protocol version 3 lack these details, so for them
+// it returns a "not recorded" notice.
 func (t *Terms) scoped(text string) string {
 	if !t.Complete {
 		return notRecordedText
@@ -131,8 +132,8 @@ func join(names []string, separator string) string {
 }
 
 // participants describes which nodes the job selects, how many updates a round waits for, and the
-// minimum cohort. The nodes method gives the same facts more tersely. It is kept separate because
-// its text appears in the JSON form of a Change.
+// minimum cohort. Terms.nodes gives a shorter text with the same facts. Both exist because the
+// shorter text is part of the JSON output (see Change).
 func (t *Terms) participants() string {
 	if t.record == nil || !t.Complete {
 		return t.nodes()
@@ -218,8 +219,8 @@ func (t *Terms) protection() string {
 	return text + "; " + audit.Masks{HideAmong: t.HideAmong, Colluders: t.Colluders}.String()
 }
 
-// grouping describes how secure aggregation groups the nodes. An update that changes the grouping
-// requires a new approval.
+// grouping describes how secure aggregation groups the nodes. A job update that changes the
+// grouping requires a new approval.
 func (t *Terms) grouping() string {
 	switch {
 	case t.HideAmong == 0:

@@ -10,7 +10,7 @@ type table struct {
 
 	// the column that lists a customer's earlier items; nil unless the model is a recommender
 	history *schemas.Column
-	// index of the customer id in the columns field; used only for recommenders
+	// index of the customer id in `columns`; used only for recommenders
 	owner int
 }
 

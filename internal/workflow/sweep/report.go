@@ -111,7 +111,7 @@ func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 		return path
 	}
 	f.Page, f.Table = write(pageFile, page.Bytes()), write("results.csv", table.Bytes())
-	// taken records the file names already in use, because two charts may ask for the same name.
+	// Track the file names already in use, because two charts may ask for the same name.
 	taken := map[string]bool{}
 	for _, figure := range slices.Concat(r.Figures(), r.Grids(), r.Partitions()) {
 		name := figure.File

@@ -274,7 +274,8 @@ func (r Result) mapDense(n int, to []outputMapping) (Result, error) {
 			"the label", len(to))
 	}
 	params := slices.Clone(r.Params[:weight.Offset])
-	// The bias follows the weights, so the loop treats it as one more row.
+	// The bias is stored right after the weight matrix, so this loop treats it as one more row of
+	// that matrix.
 	for old := range slices.Chunk(r.Params[weight.Offset:], n) {
 		for _, o := range to {
 			params = append(params, o.apply(old))

@@ -47,8 +47,8 @@ func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 	}
 }
 
-// zeroTables returns one number for each output of node i. If the output is part of a
-// zero-initialised embedding, the number is the embedding's dimension; otherwise it is 0.
+// zeroTables finds the outputs of layer i that come from a zero-initialised embedding. It returns
+// one number per output: the dimension of that embedding, or 0 for all other outputs.
 func (n *Network) zeroTables(i int) (dims []int) {
 	if i < 0 {
 		return make([]int, n.Inputs())

@@ -5,9 +5,9 @@ import "math"
 // maxLeaf bounds the leaf values, so that outputs stay finite whatever Byzantine nodes send.
 const maxLeaf = 1 << 10
 
-// shrinkage returns the regularisation weight that pulls a tree node's Newton step towards its
-// parent's step. The argument is the total Hessian of all rows. The weight is smaller for small
-// tables and rare labels, because a large weight would overwhelm the little signal that they have.
+// shrinkage returns the strength of the regularisation that pulls a tree node's Newton step towards
+// its parent's. `all` is the sum of the Hessians of all rows. The result is smaller for small
+// tables and rare labels, whose weak signal would be lost under strong regularisation.
 func shrinkage(all float64) float64 { return min(1+math.Sqrt(all), 100) }
 
 // Advance performs one training step. It updates params from the sum of the vectors that Contribute

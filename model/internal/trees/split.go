@@ -3,13 +3,13 @@ package trees
 // split decides which rows of a tree node go to its right child. The zero value sends all rows
 // left.
 //
-// A split is encoded in one parameter, called its code. For an ordered input, the code holds, from
-// the highest bit: 12 bits for the input, 3 for rightEighths, 1 for missingRight and 8 for the
-// threshold.
+// A split is encoded in one model parameter, called its code. For an ordered input, the code
+// consists of these fields, highest bits first: `input` (12 bits), `rightEighths` (3),
+// `missingRight` (1) and `threshold` (8).
 //
-// For an unordered input, the code is -1-n, where n is an index into the section of the parameters
-// that holds the category sets. At that index is a code in the first format, without a threshold.
-// It is followed by one bit per bin.
+// A split on a categorical input is stored in the section of the parameters that holds the category
+// sets. Its code is -1-n, where n is its index in that section. The entry there starts with the bit
+// fields above, without a threshold, and continues with one bit per bin.
 type split struct {
 	input int
 	// rightEighths is the fraction of the training rows that went to the right child, in eighths,
@@ -72,8 +72,8 @@ func (m *paramView) hasRoom(in Input) bool {
 	return in.Ordered || wordAt(m.state[setWordsIndex])+1+setWords(in.Bins) <= len(m.sets)
 }
 
-// store returns the code of a split. For a categorical split, it also appends the category set to
-// the model's sets.
+// store returns a split encoded as one parameter value. For a categorical split, it also appends
+// the split's set of categories to the model's parameters.
 func (m *paramView) store(s split) float32 {
 	code := s.input<<inputShift | s.rightEighths<<shareShift | s.threshold
 	if s.missingRight {

@@ -29,8 +29,8 @@ import (
 const (
 	MaxDepth      = 8
 	MaxInputs     = 1 << 12
-	MaxBins       = 255  // maximum bins of an ordered input
-	MaxCategories = 1024 // maximum bins of an unordered input
+	MaxBins       = 255  // maximum number of bins of an ordered input
+	MaxCategories = 1024 // maximum number of bins of a categorical input
 )
 
 // Input describes one input of the trees. Its values are 1 to Bins, or 0 if missing. An input with
@@ -67,7 +67,7 @@ type Ensemble struct {
 	splitGradients int       // number of gradients per row that are used to choose splits
 	binnedInputs   []int     // the inputs that have bins
 	maxCells       []int     // for each level, the maximum histogram cells per tree node
-	allCells       int       // the maximum number of histogram cells in the vector of a step
+	allCells       int       // maximum number of histogram cells that a node sends in one step
 	ends           [4]int    // end offset of each section of the parameters; see Sizes
 	workspaces     sync.Pool // reusable *workspace buffers for training
 	batches        sync.Pool // reusable *bitBatch buffers for prediction
@@ -96,8 +96,8 @@ func newEnsemble(s Shape, coarse bool) *Ensemble {
 	return e
 }
 
-// Apart from the leaf values, all parameters are integers below 2^24, called words, which a float32
-// represents exactly.
+// Apart from the leaf values, all model parameters are integers below 2^24, so a float32 holds them
+// exactly. This package calls such an integer a word.
 const (
 	wordBits = 24
 	// maxSetWords limits the storage for category sets to 2 MB, which is enough for 12,000 splits
@@ -105,9 +105,9 @@ const (
 	maxSetWords = 1 << 19
 )
 
-// Indices into the training state, which is the first section of the parameters. From reachIndex
-// onwards, the state has one element per input. That element records how far up the input's bins
-// are in use; see paramView.stride.
+// These constants are indices into the training state, the first section of the model's parameters.
+// Starting at reachIndex, the state has one element per input. Each element records roughly the
+// highest bin that the input uses; see paramView.stride.
 const (
 	stepsIndex = iota
 	seedIndex
@@ -172,7 +172,8 @@ func (m *paramView) steps() int { return wordAt(m.state[stepsIndex]) }
 // numFinished returns the number of trees whose leaves have been fitted.
 func (m *paramView) numFinished() int { return min(m.steps(), m.Trees) }
 
-// finishingTree returns the tree whose leaves the next step fits.
+// finishingTree returns the index of the tree whose leaf values are computed in the next training
+// step.
 func (m *paramView) finishingTree() int {
 	if step := m.steps(); step >= m.Trees {
 		// All trees are complete, so further steps refit their leaves. Start with the last tree and
@@ -189,8 +190,8 @@ func (m *paramView) growingTree(level int) (tree int, ok bool) {
 	return tree, tree < m.Trees
 }
 
-// splitsOf returns the codes of a tree's splits. Tree nodes are numbered from 1, and node n has the
-// children 2n and 2n+1. The code of node n is at index n-1.
+// splitsOf returns a tree's splits, each encoded as one number. Tree nodes are numbered from 1, and
+// node n has the children 2n and 2n+1. The split of node n is at index n-1.
 func (m *paramView) splitsOf(tree int) []float32 {
 	n := 1<<m.Depth - 1
 	return m.splits[tree*n:][:n]

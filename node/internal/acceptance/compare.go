@@ -29,8 +29,8 @@ const (
 	// minRows is the minimum number of validation rows on which a release is evaluated. Even this
 	// small number is enough to detect a very large increase in loss.
 	minRows = 5
-	// maxRows is the maximum number of rows, newest first, on which releases are compared. Their
-	// losses are kept in memory.
+	// maxRows limits the comparison of two releases to this many of the newest rows. The loss of
+	// each row is kept in memory.
 	maxRows = 1 << 16
 	// maxUnencodedRows is the maximum number of rows on which releases are compared while many of
 	// the table's texts have not been converted to vectors yet. That conversion is slow. The
@@ -53,8 +53,7 @@ func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measur
 		r.losses = loss.Evaluate(r.losses, rows, has, &sum)
 		r.losses = r.losses[:min(len(r.losses), maxRows)]
 	})
-	// The error can be ignored, because creating the loss argument has already checked the model's
-	// task.
+	// The error can be ignored: the model's task was already checked when `loss` was created.
 	labelTask, _ := task.OfModel(m)
 	r.metric, r.minEffect = labelTask.Figures()[0], loss.MinEffect()
 	if values := task.Values(labelTask, &sum); values != nil {
@@ -71,9 +70,8 @@ func fromMillionths(millionths int64) *float64 {
 	return &v
 }
 
-// measureBoth evaluates the served model (the old argument) and the new model m on the same
-// validation rows. The argument p is the served model's predictor. The row reader must use the
-// schema of m.
+// measureBoth evaluates the served model (`old`, with predictor p) and the new model (m) on the
+// same validation rows. `rows` must use the new model's schema.
 func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
 ) (before, now measurement, err error) {
@@ -106,10 +104,10 @@ func measureBoth(
 	return before, now, err
 }
 
-// clearlyWorse reports whether the model measured in r is worse than the one measured in the than
-// argument. Two conditions must hold: the loss is significantly higher, and the model's main
-// metric, such as accuracy, is also worse. If that metric cannot be compared, the loss alone
-// decides. The other results are the metric's title and its two values, for use in a message.
+// clearlyWorse reports whether measurement r is worse than the measurement `than`. The loss must be
+// significantly higher, and the model's main metric, such as accuracy, must also be worse. If that
+// metric cannot be compared, the loss alone decides. clearlyWorse also returns the metric's title
+// and both of its values, for use in a message.
 func (r measurement) clearlyWorse(
 	than measurement, zScore float64,
 ) (title string, before, now float64, worse bool) {
@@ -130,10 +128,10 @@ func (r measurement) clearlyWorse(
 		// shown that the difference is significant, so any increase confirms it.
 		return r.metric.Title, before, now, now > before
 	}
-	// The remaining metrics, such as accuracy, are proportions. The drop must exceed the sampling
-	// noise, whose standard error for a proportion p of n rows is at most √(p(1−p)/n). An AUC may
-	// depend on only a few rows of a rare class, so for an AUC assume the largest possible error,
-	// which occurs at p = 0.5.
+	// All other metrics, such as accuracy, are proportions. A decrease matters only if it exceeds
+	// the sampling noise. For a proportion p of n rows, the standard error is at most √(p(1−p)/n).
+	// An AUC may depend on only a few rows of a rare class, so for an AUC use p = 0.5, which gives
+	// the largest error.
 	p := (before + now) / 2
 	if r.metric.Key == "auc" {
 		p = .5

@@ -25,7 +25,7 @@ type Result struct {
 	Federated *float64 `json:"others,omitempty"`   // metric of the release
 	Local     *float64 `json:"alone,omitempty"`    // metric of the local model
 	Personal  *float64 `json:"personal,omitempty"` // metric of the personal model
-	// Refused is the latest release that the node rejected because it performs worse on its rows.
+	// Refused is the latest release that the node rejected for performing worse on the node's rows.
 	Refused *RefusedRelease `json:"refused,omitempty"`
 	// NotEvaluated explains why the node's validation rows cannot be used to evaluate releases, and
 	// how to fix that.
@@ -57,8 +57,8 @@ type savedResult struct {
 	// ValidationRows is the number of validation rows that the node had when it last compared a
 	// release with the local model.
 	ValidationRows int `json:"judged,omitempty"`
-	// Largest is the memory size to account for the model if its served release must stay secret;
-	// see Evaluator.Largest.
+	// Largest is the memory size to use in place of the served release's real size. It is set if
+	// the real size could reveal which release the node chose; see Evaluator.Largest.
 	Largest Size `json:"largest,omitzero"`
 
 	// Basis selects the rows on which the served release is evaluated.
@@ -66,9 +66,9 @@ type savedResult struct {
 	RefusedBasis Basis `json:"refused_basis,omitzero"`
 }
 
-// setNotEvaluated records why the model's releases cannot be evaluated, where "" means that they
-// can. Any other reason also clears the saved metrics, because they were computed on rows that may
-// no longer be used.
+// setNotEvaluated records why the model's releases cannot be evaluated. An empty reason means that
+// they can. A non-empty reason also clears the saved metrics, because the node may no longer be
+// allowed to use the rows that they were computed on.
 func (w *savedResult) setNotEvaluated(why string) {
 	w.NotEvaluated = why
 	if why != "" {

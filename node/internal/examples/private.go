@@ -7,14 +7,13 @@ import (
 	"choir.example/internal/job/protect"
 )
 
-// Private reads the rows of a differentially private job. The number and size of the rows affect
-// only how they are read, never whether they are read: no method fails for lack of memory, and no
-// row limit applies.
+// Private reads the rows of a differentially private job. It works for any number and size of rows:
+// no method fails for lack of memory, and there is no limit on the total number of rows.
 //
 // Each user contributes at most their first MaxRowsPerUser rows. That limit depends only on the
 // memory budget and the schema, so one user's contribution does not depend on other users' rows.
-// The limit also holds when all rows are loaded at once, because that happens only if the total
-// number of rows is within it.
+// All rows are loaded at once only if their total number is within the limit, so the limit holds in
+// that case too.
 type Private struct {
 	*rows
 	privacy    fedavg.Privacy
@@ -28,9 +27,10 @@ func (r *Reader) MaxRowsPerUser() int {
 	return int(min(max(r.maxBytes/8*7/each, 1), 1<<30))
 }
 
-// Private returns the rows for a private job. If the days argument is not nil, only the rows of
-// those days are included, and the error is ErrNoKey if the table has no key column. The error
-// wraps store.ErrUnstableSplit if an import's split is unsuitable for private jobs.
+// Private returns the rows for a private job. If `days` is not nil, it selects only the rows of
+// those days. That requires a key column; without one, the error is ErrNoKey. The error wraps
+// store.ErrUnstableSplit if an import was split into training and validation rows in a way that
+// private jobs cannot use.
 func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, err error) {
 	if err := r.snapshot.CheckStableSplit(); err != nil {
 		return nil, err
@@ -49,8 +49,8 @@ func (r *Reader) Private(p fedavg.Privacy, days protect.DayIndex) (_ *Private, e
 	return &Private{s, p, r.MaxRowsPerUser()}, nil
 }
 
-// users returns a reader that keeps all rows of each user in the same batch. The share argument is
-// the expected fraction of users that will be selected.
+// users returns a reader that keeps all rows of each user in the same batch. `share` is the
+// expected fraction of users that will be selected.
 func (p *Private) users(share float64) *ownerReader {
 	place, _ := p.schema.Place(p.privacy.User)
 	o := p.byOwner(place, min(p.maxPerUser, p.n), share*float64(p.n))
@@ -70,7 +70,8 @@ func eachUserWindow(o *ownerReader, do func([]schemas.Row)) error {
 	return nil
 }
 
-// Enter returns the noised count and statistics that the node needs when it joins a private job.
+// Enter returns the number of rows or users and the column statistics, both with noise added. The
+// node needs them when it joins a private job.
 func (p *Private) Enter(rng protect.RandSource) (protect.NoisedStats, error) {
 	sums, err := protect.NewSums(p.privacy, p.schema), error(nil)
 	if p.privacy.User != "" {
@@ -85,8 +86,8 @@ func (p *Private) Enter(rng protect.RandSource) (protect.NoisedStats, error) {
 	return sums.Noised(rng), nil
 }
 
-// Count returns the noised number of privacy units (rows or users) for one round of a job with a
-// window.
+// Count returns the number of privacy units (rows or users), with noise added. It is used in each
+// round of a private job that reads only recent days (the `window` setting).
 func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.NoisedStats, err error) {
 	units := p.n
 	if user := p.privacy.User; user != "" {
@@ -97,7 +98,7 @@ func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.NoisedS
 	return protect.NoisedCount(p.privacy, units, round, rng), err
 }
 
-// Train sets up the work argument to run DP-SGD on these rows.
+// Train configures `work` to run DP-SGD on these rows.
 func (p *Private) Train(
 	e protect.NoisedStats, a *fedavg.Algorithm, stats *schemas.Statistics, work *fedavg.Work,
 	rng protect.RandSource,

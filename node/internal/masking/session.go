@@ -40,11 +40,11 @@ type Work struct {
 	Validates bool
 	Grouping  uint64 // see Sessions.Grouping
 	Bytes     int64  // memory used by the update and its payload
-	// Rows reports whether the rows behind the update have been erased. It is nil if an erasure
-	// does not invalidate the update.
+	// Rows tracks whether the rows from which the update was computed have been erased. It is nil
+	// if the update stays valid after an erasure.
 	Rows Rows
-	// Mask masks the update and saves the payload. It is called at most once. Its last argument is
-	// the fixed set of nodes for the evaluation, or 0 if there is none.
+	// Mask masks the update and saves the payload. It is called at most once. `set` is the fixed
+	// set of nodes whose evaluations are summed with this node's, or 0 if there is none.
 	Mask func(n *secagg.Node, sharers, set secagg.Set) error
 }
 
@@ -171,7 +171,7 @@ func (s *session) join(ctx context.Context, w *Work) (groupState, error) {
 }
 
 // join performs the protocol steps that exchange keys and secret shares, using fresh secrets. The
-// ask callback sends a message to the coordinators and returns their reply.
+// `ask` callback sends a message to the coordinators and returns their reply.
 func (all *Sessions) join(
 	c secagg.Config, ask func([]byte) (*choirv1.ExchangeReply, error),
 ) (_ groupState, err error) {
@@ -232,13 +232,15 @@ func (s *session) resume(ctx context.Context) error {
 const writeRetryDelay = 5 * time.Second
 
 // confirm signs the set of survivors. Once enough other members have signed the same set, it sends
-// the secret shares that unmask their sum.
+// the secret shares that unmask the survivors' sum.
 //
 // The node must record the round on disk before it sends the shares. If that write fails, for
-// example on a full disk, confirm keeps retrying. Some rounds cannot be repeated, because their
-// values must not be summed twice, and such a round cannot end without the shares.
+// example on a full disk, confirm keeps retrying. It does not give up, because some rounds sum
+// values that must not be summed twice. Such a round cannot be repeated, so it needs the shares in
+// order to end.
 //
-// confirm returns nil only if the coordinators then request a probe (see session.probe).
+// confirm returns nil only if the coordinators then request an extra protocol step (see
+// session.probe).
 func (s *session) confirm(ctx context.Context) error {
 	for first := true; ; first = false {
 		err := s.confirmOnce(ctx)
@@ -355,8 +357,8 @@ func (s *session) finish(why error, stopped bool) {
 // errReported ends a session whose outcome has already been reported.
 var errReported = errors.New("the node has declined the attempt")
 
-// report passes the outcome of an attempt to Deps.Ended. If Ended returns a message that declines
-// the attempt, report queues it for the coordinators.
+// report passes the outcome of an attempt to the Deps.Ended callback. The callback may return a
+// message that declines the attempt. That message is then queued for the coordinators.
 func (all *Sessions) report(key *choirv1.RoundKey, why error) {
 	if d := all.deps.Ended(key, why); d != nil {
 		all.Decline(d)

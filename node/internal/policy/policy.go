@@ -54,9 +54,9 @@ type Policy struct {
 }
 
 // Overlap returns how to handle an import that has no key column and overlaps an earlier import. It
-// normally returns its argument, which is the node owner's setting. If that setting is empty and
-// the policy requires differential privacy, it returns store.OverlapRefuse. Otherwise a row could
-// be stored twice, and each copy would spend privacy budget.
+// normally returns the node owner's setting (`chosen`). If that setting is empty and the policy
+// requires differential privacy, it returns store.OverlapRefuse. This keeps a row from being stored
+// twice and spending privacy budget twice.
 func (p Policy) Overlap(chosen store.Overlap) store.Overlap {
 	if chosen == "" && Rules(p).Protects() {
 		return store.OverlapRefuse
@@ -73,8 +73,9 @@ func (p Rules) Protects() bool {
 	return p.Protect == fedavg.ProtectExample || p.Epsilon > 0 || p.User != ""
 }
 
-// NeedsKeys reports whether rows that arrive over HTTP or as feedback must have a key. Keys are not
-// needed with user-level privacy, where duplicate rows spend no additional budget.
+// NeedsKeys reports whether rows that arrive over HTTP or as feedback must have a key column, by
+// which duplicates can be recognised. With user-level privacy this is unnecessary, because
+// duplicate rows spend no additional privacy budget.
 func (p Rules) NeedsKeys() bool {
 	return p.Protects() && p.User == "" && store.Overlap(p.Keyless) != store.OverlapAllow
 }

@@ -41,8 +41,8 @@ func Open(
 	return file, size, unlock, nil
 }
 
-// checkBackup checks that the file starts with the age header, so that the command does not prompt
-// for a passphrase for a file that is not a backup.
+// checkBackup checks that the file starts with the header of the age encryption format. This avoids
+// asking for a passphrase if the file is not a backup.
 func checkBackup(path string, file *os.File, hint string) error {
 	const begin = "age-encryption.org/v1\n"
 	b := make([]byte, len(begin))

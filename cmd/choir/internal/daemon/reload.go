@@ -12,9 +12,9 @@ import (
 	"choir.example/internal/config/yamlfile"
 )
 
-// ReloadOnHangup rereads the configuration on each SIGHUP until ctx is done. The read function must
-// return a struct of the same type as old. A new log level takes effect immediately. Other changed
-// keys need a restart, and are logged in a warning.
+// ReloadOnHangup rereads the configuration on each SIGHUP until ctx is done. A new log level takes
+// effect immediately. Other changed settings need a restart, so they are only logged in a warning.
+// The `read` callback must return the same struct type as `old`, the configuration in use.
 func ReloadOnHangup(
 	ctx context.Context, log *slog.Logger, level *slog.LevelVar, old any, read func() (any, error),
 ) {

@@ -120,9 +120,9 @@ func withHint(err error) error {
 		", and sentence-transformers directories with the same architectures")
 }
 
-// RelativeTo returns the encoder name to write in a schema that is moved to another directory. If
-// the name is a path relative to the old directory (dir), it becomes relative to the new directory
-// (to). The name of a model on the model hub is returned unchanged.
+// RelativeTo adjusts an encoder's name for a schema that moves from the directory `dir` to the
+// directory `to`. A name that is a relative path is rewritten so that it still refers to the same
+// place. The name of a model on the model hub is returned unchanged.
 func RelativeTo(to, name, dir string) string {
 	folder := locate(name, dir).folder
 	if name == "" || folder == "" {

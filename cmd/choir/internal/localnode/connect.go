@@ -7,9 +7,10 @@ import (
 	"choir.example/node"
 )
 
-// connect connects to the node that is running in dir. If no node is running, it calls the open
-// callback and returns a nil controller. If open fails, connect tries to connect once more, because
-// a starting node locks its directory before it listens.
+// connect connects to the node that is running in dir. If no node is running, it calls `open`
+// instead and returns a nil controller. `open` may fail because a node is just starting: a node
+// locks its directory before it accepts connections. After such a failure, connect therefore tries
+// to connect once more.
 func connect(ctx context.Context, dir string, open func() error) (*node.Controller, error) {
 	control, err := node.Control(ctx, dir)
 	if !errors.Is(err, node.ErrNotRunning) {

@@ -10,18 +10,19 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// labelWords parses a boolean label with the custom words for true and false that the table saved
-// from earlier imports. If the file turns out to use standard boolean values, the saved words are
-// dropped.
+// labelWords parses a boolean label that uses custom words for true and false. The table saved
+// these words during earlier imports. They are ignored if the file turns out to use standard
+// boolean values.
 //
-// The table must have saved both words. If it had only the word for true, any other text would be
-// read as false, even in a file that never uses the saved word.
+// Both words are required. With only the word for true, every other text would be read as false,
+// even in a file that does not use the custom words at all.
 type labelWords struct {
-	yes, no string // the saved values for true and false; empty if they do not apply
+	yes, no string // the words for true and false from earlier imports; empty if unused
 	usedYes bool
 	usedNo  bool
-	// standard is positive if the file's first rows suggest standard boolean labels, and negative
-	// if they suggest the words saved from earlier imports. Each row adds or subtracts at most 1.
+	// standard counts votes on how the file writes its label. Each of the first rows adds 1 if it
+	// suggests standard booleans, and subtracts 1 if it suggests the custom words from earlier
+	// imports.
 	standard int
 	conflict error
 }
@@ -39,9 +40,9 @@ func (w *labelWords) matchCase(text string) string {
 	return text
 }
 
-// means reports whether the saved words for true and false, when read as standard booleans, have
-// the two given values. For example, means(false, true) holds if the saved word for true is "no"
-// and the saved word for false is "yes".
+// means reports whether the table's custom words for true and false, read as standard booleans,
+// equal the first and the second argument. For example, means(false, true) detects reversed words,
+// as in a table that uses "no" for true and "yes" for false.
 func (w *labelWords) means(yes, no bool) bool {
 	ordinary := dialects.OddForms{Positive: dialects.StandardLabels}
 	first, known := readLabel(ordinary, w.yes)
@@ -49,8 +50,8 @@ func (w *labelWords) means(yes, no bool) bool {
 	return known && alsoKnown && first == yes && second == no
 }
 
-// peek takes the label of one of the file's first rows, and counts it as evidence for either
-// standard boolean values or the words saved from earlier imports.
+// peek inspects the label of one of the file's first rows. It records whether the label suggests
+// standard boolean values or the custom words from earlier imports.
 func (w *labelWords) peek(text string) {
 	if w.yes == "" {
 		return

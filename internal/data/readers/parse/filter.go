@@ -71,9 +71,9 @@ func (f *LineReader) nextSelected() ([]byte, error) {
 	}
 }
 
-// noteSkippedLabel records whether a row that the filter skipped has the label Config.Positive. A
-// file is rejected if no row has that label. Skipped rows must count too, because the selected rows
-// may all be negative.
+// noteSkippedLabel checks whether a row that the filter skipped has the positive label
+// (Config.Positive). A file is rejected if none of its rows has that label. This check must include
+// the skipped rows, because the selected rows may all be negative.
 func (f *rowReader) noteSkippedLabel(text string) {
 	f.fields.sawPositive = f.fields.sawPositive || fieldText(text) == f.fields.yes
 }

@@ -55,8 +55,8 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	}
 	t.Separator = try[0]
 	start, bestScore := head, 0
-	// lines collects the fields of each inspected line. It is used only if there is a single
-	// candidate separator.
+	// The fields of each inspected line. They are used only if there is a single candidate
+	// separator.
 	var lines [][]string
 	var scores []int
 	looked := maxAbove + 1
@@ -117,9 +117,10 @@ func detectSeparator(head []byte, try []rune) (best []rune, width int) {
 	return best, width
 }
 
-// headerScore rates how likely a line is to be the header. Each distinct name from the schema
-// scores 2, or 1 if it differs in case. If s is nil, each non-empty field scores 1, and so does an
-// empty first field, because pandas and R leave it unnamed.
+// headerScore rates how likely a line is to be the header. Each distinct column name from schema s
+// scores 2 points, or 1 point if its letter case differs. Without a schema, each non-empty field
+// scores 1 point. So does an empty first field, because pandas and R leave the first column
+// unnamed.
 func headerScore(fields []string, s *schemas.Schema) (n int) {
 	seen := map[string]bool{}
 	for i, name := range fields {
@@ -138,8 +139,8 @@ func headerScore(fields []string, s *schemas.Schema) (n int) {
 	return n
 }
 
-// ErrTooWide is wrapped by errors about a file with more columns than a schema can have. Its text
-// is written to form the end of their message.
+// ErrTooWide means that a file has more columns than a schema can have. Callers wrap it at the end
+// of a sentence, as in "the file has N columns, but ...".
 var ErrTooWide = fmt.Errorf("a schema has at most %d columns; export fewer, or write a schema "+
 	"with grow: true that lists only those you need", schemas.MaxColumns)
 

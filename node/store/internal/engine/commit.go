@@ -236,9 +236,9 @@ func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error
 	return nil
 }
 
-// checkpoint saves the next state to the bbolt file in one bbolt transaction. It writes the changes
-// that so far exist only in the journal, followed by this transaction's remaining blobs and its
-// directory entries.
+// checkpoint saves the new state (`next`) to the bbolt file in one bbolt transaction. It first
+// writes the changes that so far exist only in the journal. It then writes this transaction's
+// unsaved blobs and its entries in the table's index.
 func (tx *Tx) checkpoint(next *State, wrap *seal.Box, added, removed []entry) error {
 	toSeal, root, keep := slices.Values(added), tx.db.sealRoot(next.root), tx.keepsJournal()
 	if tx.destroys {
@@ -289,10 +289,10 @@ func (tx *Tx) putMeta(btx *bbolt.Tx, root []byte) error {
 	return err
 }
 
-// breakIfStored is called after a commit has returned an error. The commit may have reached the
-// file nevertheless, for example if only the sync failed. If the file contains the commit's root
-// record, breakIfStored marks the database as broken. The in-memory state is then stale, and Abort
-// would otherwise delete committed rows.
+// breakIfStored marks the database as broken if a commit that returned an error was written to the
+// file anyway. This can happen if only the sync failed, and is detected by finding the commit's
+// root record in the file. The in-memory state is then out of date. Without the mark, Abort would
+// delete committed rows.
 func (db *DB) breakIfStored(root []byte) {
 	_ = db.view(func(btx *bbolt.Tx) error {
 		if bytes.Equal(btx.Bucket(bucketMeta).Get(metaRoot), root) {

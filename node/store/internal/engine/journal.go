@@ -55,13 +55,13 @@ type journal struct {
 	// file is the open journal file. It is nil until the first small transaction. Code that changes
 	// this field must hold DB.writes as well as the edit lock.
 	file *os.File
-	// box encrypts new journal pages. If it is nil, the next commit cannot use the journal and must
-	// write to the bbolt file.
+	// box is the key that encrypts new journal pages. If it is nil, the next commit cannot use the
+	// journal and must write to the bbolt file.
 	box  *seal.Box
 	next int // index of the next page to write
 
-	// entries holds the directory entries that have changed since the last checkpoint, keyed by
-	// bbolt key. A nil element means that the entry was removed.
+	// entries holds the entries of the table's index that have changed since the last checkpoint,
+	// by bbolt key. A nil element means that the entry was removed.
 	entries map[string]entry
 	hints   map[FeedbackKey]uint64
 	grown   bool // true if the schema is newer than the one in the bbolt file
@@ -219,8 +219,8 @@ func (db *DB) unsavedSize() (n int) {
 	return n
 }
 
-// saveJournal writes the journalled changes to the bbolt file. The keep argument is true if the
-// journal remains in use afterwards.
+// saveJournal writes the journalled changes to the bbolt file. `keep` is true if the journal
+// remains in use afterwards.
 func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) {
 	j := &db.journal
 	for _, slot := range slices.Sorted(maps.Keys(j.entries)) {
@@ -242,9 +242,9 @@ func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) 
 		btx.Bucket(bucketMeta).Put(metaLayout, []byte(now)))
 }
 
-// restartJournal resets the journal after a checkpoint has saved the state with the given version.
-// The box argument is the key that will encrypt future journal pages. If that argument is nil, the
-// journal file is removed.
+// restartJournal resets the journal after a checkpoint has saved the given version of the state.
+// `box` is the key that will encrypt future journal pages. If `box` is nil, the journal file is
+// removed.
 func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	j := &db.journal
 	db.pins.Lock()
@@ -324,12 +324,12 @@ type journalContents struct {
 	later   []*delta // readable journal records that come after the damaged part
 }
 
-// readJournal reads the journal that was written after a checkpoint. The root argument is the
-// encrypted root record of that checkpoint.
+// readJournal reads the journal that was written after a checkpoint. `root` is the encrypted root
+// record of that checkpoint.
 //
 // The journal ends at the first page that cannot be decrypted. Such a page is normal after an
-// interrupted write. It indicates damage if it has been wiped (see hasWipedPage), or if the record
-// of a later transaction follows it.
+// interrupted write. The journal is considered damaged only if that page has been wiped (see
+// hasWipedPage), or if a later transaction's record comes after the page.
 func (db *DB) readJournal(path string, root []byte) (found journalContents, err error) {
 	all, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

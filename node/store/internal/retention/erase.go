@@ -52,11 +52,11 @@ func (n Node) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
 }
 
 // destroyOrdered destroys the rows of the given erasures, and marks the erasures as finished. It
-// rotates a table's encryption keys even if it finds no such rows there. The table may once have
-// held rows of the erased customers that an upsert has since replaced.
+// rotates a table's encryption keys even if the table has no such rows now, because the table may
+// have held some that were overwritten later.
 //
-// The hidden argument is true if all affected rows are already hidden. Only hidden rows are then
-// examined.
+// Pass true for `hidden` if hideOrdered has already marked all affected rows as erased. Only the
+// marked rows are then examined.
 func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := n.withOrdered(ctx, orders, func(pass *table.RowPass, ordered table.Predicate) error {
 		_, err := pass.DestroyRows(func(row schemas.Row, m *engine.Meta) bool {
@@ -71,8 +71,8 @@ func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidd
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Finish(orders) })
 }
 
-// withOrdered calls f for each table with an owner column, passing a predicate that selects the
-// rows of the given erasures.
+// withOrdered calls f for each table that has an owner column. It passes f a predicate that matches
+// the rows of the customers named in the erasure orders.
 func (n Node) withOrdered(
 	ctx context.Context, orders forget.Tombstones, f func(*table.RowPass, table.Predicate) error,
 ) error {
@@ -99,9 +99,9 @@ func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error
 // ErrNotErased means that an id has no tombstone.
 var ErrNotErased = errors.New("this id was not erased on this node")
 
-// Lift relaxes the tombstone of an erased row owner, so that the owner's new rows are accepted even
-// if they have no timestamp. If the "earlier" argument is true, all of the owner's rows are
-// accepted, including those from before the erasure.
+// Lift relaxes the tombstone of an erased customer, so that the customer's new rows are accepted
+// even if they have no timestamp. If `earlier` is true, rows from before the erasure are accepted
+// too.
 func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	who, err := forget.Named(id)
 	if err != nil {

@@ -11,15 +11,16 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// Tx is a transaction that keeps a table's invariants: its commit enforces tombstones and
-// suspensions, and updates the data that is derived from rows.
+// Tx is a transaction that keeps a table consistent. When it commits, it blocks the rows of erased
+// customers, hides the rows of suspended customers, and updates the data that is derived from rows.
 type Tx struct {
 	*engineTx
 	table      *Table
 	tombstones *forget.Tombstones // the node's tombstones when the transaction started
 	staging    bool               // the transaction started without the edit lock
 	restore    bool               // the transaction restores a backup
-	// gated is true if NewGate was called, which means that the transaction adds new rows.
+	// gated is true if the transaction adds new rows. NewGate, which creates the filter for those
+	// rows, sets it.
 	gated bool
 }
 
@@ -51,8 +52,9 @@ func (t *Table) newTx(tx *engine.Tx, staging bool) *Tx {
 	return &Tx{engineTx: tx, table: t, tombstones: t.policy.tombstones.Load(), staging: staging}
 }
 
-// Commit acquires the edit lock, enforces tombstones and suspensions, updates the data that is
-// derived from rows, and then commits.
+// Commit acquires the edit lock and commits the transaction. Before committing, it blocks the rows
+// of erased customers, hides the rows of suspended customers, and updates the data that is derived
+// from rows.
 func (tx *Tx) Commit() error {
 	defer tx.Abort()
 	if err := tx.Lock(context.Background()); err != nil || tx.IsDryRun() {

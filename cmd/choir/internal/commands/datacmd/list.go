@@ -21,8 +21,8 @@ type tableImport struct {
 	Table string `json:"table"`
 }
 
-// listData returns all tables and their imports. If the last argument names a table, it returns
-// just that table and its imports.
+// listData returns the node's tables and their imports. If `only` is not empty, the result is
+// limited to the table with that name.
 func listData(
 	ctx context.Context, h localnode.Data, only string,
 ) ([]store.Table, []tableImport, error) {
@@ -103,8 +103,8 @@ func printData(
 	if out.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"imports": imports, "tables": tables})
 	}
-	// from is the index of the first column to print. Column 0 (TABLE) is omitted if all imports
-	// belong to one table.
+	// Omit the first column (TABLE) if all imports belong to one table. `from` is the index of the
+	// first column to print.
 	from := 1
 	if len(imports) > 0 && imports[0].Table != imports[len(imports)-1].Table {
 		from = 0

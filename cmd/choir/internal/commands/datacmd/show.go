@@ -46,8 +46,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return errors.Join(o.Err(), elsewhere)
 	}
-	// The messages writer decodes encoded names for display. The customer's rows must be printed
-	// verbatim, so they are written directly to t.Out instead.
+	// Messages go through a writer that decodes names, such as Punycode, for display. The
+	// customer's rows must be printed verbatim, so they bypass it and go directly to t.Out.
 	messages := cli.ShowNames(t.Out)
 	fmt.Fprintf(messages, "node %s holds %s of this customer\n", name, format.Count(o.Count(), "row"))
 	for _, table := range o.Tables {
@@ -61,7 +61,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return errors.Join(err, o.Err(), elsewhere)
 }
 
-// printOwned prints rows with their values.
+// printOwned prints a customer's rows from one table, or the customer's stored predictions from one
+// model.
 func printOwned(w io.Writer, what string, rows store.OwnedRows) error {
 	if rows.Count == 0 {
 		return nil

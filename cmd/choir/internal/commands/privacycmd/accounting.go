@@ -56,7 +56,7 @@ distribution accountant (pld) is closer to the true epsilon.
 Example: choir privacy epsilon --noise-multiplier 1.5 --sample-rate 0.04 --steps 2250`
 }
 
-// Run prints the epsilon according to both accountants.
+// Run prints the epsilon as computed by the PLD and the Rényi privacy accountants.
 func (c *epsilonCommand) Run(t *cli.Terminal) error {
 	e, err := c.account(c.NoiseMultiplier)
 	if err != nil {
