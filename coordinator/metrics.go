@@ -176,8 +176,8 @@ type jobRounds struct {
 	round *prometheus.Desc
 }
 
-// maxJobSeries is the maximum number of series that jobRounds exports. If there are more jobs, it
-// exports the first ones in name order.
+// maxJobSeries is the maximum number of jobs for which jobRounds exports a Prometheus series. If
+// there are more jobs, the first ones in name order are exported.
 const maxJobSeries = 100
 
 // newJobRounds returns a jobRounds collector. Its label is called "name", because Prometheus sets

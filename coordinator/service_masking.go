@@ -33,9 +33,9 @@ func (c maskingService) Exchange(
 		return nil, err
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
-	// Treat the node as online for the duration of this call. Calls that prepare the next round in
-	// advance (Ahead) are exempt. They stay open between rounds, so they do not show that the node
-	// can accept a task.
+	// Treat the node as online for the duration of this call, unless the call prepares the next
+	// round in advance (req.Ahead). Such a call stays open between rounds, so it does not show that
+	// the node can accept a task.
 	if !req.Ahead {
 		defer c.presence.BeginExchange(e.node)()
 	}
@@ -78,9 +78,8 @@ type exchange struct {
 	*Coordinator
 	node string
 	req  *choirv1.ExchangeRequest
-	// The delivered channel is nil until the node's message has reached the leader. It is closed
-	// when that coordinator stops being the leader, which means that the message must be sent
-	// again.
+	// `delivered` is nil until the node's message has reached the leader. The channel is closed
+	// when that leader loses leadership. The message must then be sent to the new leader.
 	delivered <-chan struct{}
 }
 
@@ -97,8 +96,8 @@ func (e *exchange) advance(
 			reply = &choirv1.ExchangeReply{Step: e.req.Step, Over: true,
 				Reason: "the attempt no longer exists"}
 		}
-		// If reply is still nil, this replica has probably not applied the opening of the attempt
-		// yet. The caller then waits for the state to change.
+		// If `reply` is still nil, this coordinator has probably not yet applied the Raft entry
+		// that opens the attempt. The caller then waits for the state to change.
 		return reply, nil, nil
 	}
 	r, req := rounds.Adopter(s.Jobs[key.Job], r, e.req)

@@ -7,9 +7,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Phases of a round, in order. An open round collects updates. A cut round has stopped accepting
-// updates. A charged round has had its cost deducted from the nodes' budgets. A round ends as
-// closed if it has produced a result, and as abandoned otherwise.
+// The phases of a round, in order:
+//
+//   - PhaseOpen: the round collects updates.
+//   - PhaseCut: the round has stopped accepting updates.
+//   - PhaseCharged: the round's privacy cost has been deducted from the nodes' budgets.
+//   - PhaseClosed: the round has ended with a result.
+//   - PhaseAbandoned: the round has ended without a result.
 const (
 	PhaseOpen      = "open"
 	PhaseCut       = "cut"
@@ -39,8 +43,8 @@ type Round struct {
 	Count      uint32
 	Weight     int64
 	Opened     uint64 // Raft index at which the round opened
-	Ended      uint64 // Raft index at which it was closed or abandoned
-	CutAt      uint64 // Raft index at which it stopped accepting updates
+	Ended      uint64 // Raft index at which the round was closed or abandoned
+	CutAt      uint64 // Raft index at which the round stopped accepting updates
 	Accepted   map[string]Acceptance
 	Batches    []Batch
 	// Incidents maps each node whose update was rejected to the reason. Only the node's first
@@ -83,7 +87,7 @@ type Round struct {
 	DifferenceBytes uint64 `json:",omitempty"`
 
 	// Spare lists the nodes that were available but not invited. It is set only for an evaluation
-	// round that invites a sample of the nodes, as it does if the job sets a goal.
+	// round that invites a sample of the nodes, which happens if the job sets a goal.
 	Spare []string `json:",omitempty"`
 
 	// Reviewed holds the indexes in Candidates of the models that nodes compare row by row.

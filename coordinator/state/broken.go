@@ -6,8 +6,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// noteBroken adds a node to j.Broken, so that the job stops inviting it. It does so only for
-// incidents which show that the node would corrupt its group's masked sum in every round. The job
+// noteBroken adds a node to j.Broken, so that the job stops inviting it. The node is added only if
+// the incident's reason shows that it would corrupt its group's masked sum in every round. The job
 // must be a copy that editJob returned.
 func (j *Job) noteBroken(node, reason string) {
 	i, known := slices.BinarySearch(j.Broken, node)

@@ -48,7 +48,8 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 	return view{"nodes", "nodes", "Nodes", b}, nil
 }
 
-// statuses returns the status of all nodes, in as much detail as the source provides.
+// statuses returns the status of all nodes. The statuses are more detailed if the console's data
+// source implements fleetSource.
 func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.NodeStatus) {
 	if source, ok := c.source.(fleetSource); ok {
 		return source.Nodes(ctx, s)
@@ -62,9 +63,9 @@ func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.
 	return all
 }
 
-// verifiedNote returns the footnote that explains the "(verified)" label on the page. That label
-// appears next to a node that reports only which release's files it has checked, not which release
-// it serves. The result is "" if no node has the label.
+// verifiedNote returns the footnote that explains the "(verified)" label on the page, or "" if no
+// node has that label. A node gets the label if it reports only the release whose files it has
+// verified, and not the release that it serves.
 func verifiedNote(nodes []*choirv1.NodeStatus) string {
 	for _, n := range nodes {
 		if slices.ContainsFunc(n.Uptake, (*choirv1.Uptake).GetVerifiedOnly) {

@@ -14,7 +14,8 @@ import (
 // standstill is an attack whose updates cancel out those of the honest nodes.
 type standstill struct{ attack.Honest }
 
-// Forge implements attack.Attack. The embedded attack.Honest leaves the examples unchanged.
+// Forge makes the Byzantine nodes send updates that cancel the sum of the honest updates. It
+// implements attack.Attack.
 func (standstill) Forge(r *attack.Round) {
 	for i := range r.Sent {
 		r.Sent[i] = make([]float64, len(r.Own[i]))

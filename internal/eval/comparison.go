@@ -49,9 +49,9 @@ type MinEffect struct {
 	Absolute float64
 }
 
-// grossRatio is the factor by which a candidate's mean loss must exceed the reference model's to
-// count as a very large increase. Worse then runs a second test that is less sensitive to outliers.
-// For squared errors, a factor of 4 means twice the RMSE.
+// grossRatio is the ratio of the candidate's mean loss to the reference model's that counts as a
+// very large increase. At or above this ratio, Comparison.Worse runs a second test that is less
+// sensitive to outliers. For squared errors, a ratio of 4 means twice the RMSE.
 const grossRatio = 4
 
 // Worse reports whether the candidate is worse than the reference. Its mean loss must be higher by

@@ -16,17 +16,20 @@ func FromExperiment(experiment any) Description {
 	return d
 }
 
-// ToExperiment copies the keys that jobs and experiments have in common to the experiment. It skips
-// keys whose value is the default for jobs. An experiment's runs are identified by its keys, so
-// filling in a newly added key would change the identity of existing runs.
+// ToExperiment copies the settings that jobs and experiments have in common to the experiment. It
+// skips settings that have the default value for jobs. This is because a run is identified by its
+// settings: filling in the default of a newly added setting would change the identity of existing
+// runs.
 func (d Description) ToExperiment(experiment any) {
 	copyKeys(reflect.ValueOf(experiment).Elem(), reflect.ValueOf(d), reflect.ValueOf(Defaults()))
 }
 
-// copyKeys copies values between the fields of two structs that have the same YAML key. The unset
-// argument has the same type as from and holds default values. A field that equals its default is
-// not copied. The source and destination fields may have different integer types. They may also
-// have different struct types, which are then copied key by key.
+// copyKeys copies each field of the struct `from` to the field of `to` that has the same YAML key.
+// It skips fields that have their default value. `unset` holds those defaults, and has the same
+// type as `from`.
+//
+// Two matching fields may have different integer types. They may also have different struct types,
+// which are then copied field by field.
 func copyKeys(to, from, unset reflect.Value) {
 	targets := fieldsByKey(to.Type())
 	for key, index := range fieldsByKey(from.Type()) {

@@ -5,7 +5,8 @@ import "bytes"
 // Kind identifies the format of a gradient boosting model file.
 type Kind int
 
-// The formats that KindOf recognises. Other is any file that is not an XGBoost or LightGBM model.
+// The formats that KindOf recognises. `Other` stands for any file that is not an XGBoost or
+// LightGBM model.
 const (
 	Other Kind = iota
 	XGBoost

@@ -9,8 +9,8 @@ type Filter struct {
 	Candidates []int32 // if not nil, only these items may be recommended; empty allows none
 }
 
-// Apply sets the scores of the items that the filter rejects to -Inf, so that they are not
-// recommended. outputs has width scores per row.
+// Apply sets the score of each rejected item to -Inf, so that the item is not recommended.
+// `outputs` holds the scores, and `width` is the number of scores per row.
 func (f Filter) Apply(outputs []float32, width int) {
 	var wanted []bool
 	if f.Candidates != nil {

@@ -77,8 +77,8 @@ func listOutputNames(known []task.Tensor) string {
 	return strings.Join(names, ", ") + " and " + predictor.Reasons
 }
 
-// outputs runs a prediction and returns the chosen outputs. The "reasons" output, which explains
-// each prediction, is computed only if the request lists it explicitly.
+// outputs runs a prediction and returns the output tensors that the request selected. The "reasons"
+// output, which explains each prediction, is computed only if the request lists it explicitly.
 func (m *release) outputs(
 	q predictor.Request, chosen []outputChoice, warnings *predictor.Warnings, space *scratch,
 ) ([]output, error) {
@@ -116,7 +116,8 @@ func (m *release) countAlerts(answer []task.Tensor) {
 	}
 }
 
-// appendJSON appends the output as JSON. The data is included unless it is sent in binary form.
+// appendJSON appends the output tensor to b as JSON. If the tensor's values are sent separately as
+// binary data, the JSON holds only their size.
 func (o *output) appendJSON(b []byte, rows int) []byte {
 	b = append(b, `{"name":`...)
 	b = jsonvalue.AppendString(b, o.Name)

@@ -12,12 +12,12 @@ import (
 )
 
 // Snapshot is a read-only view of a store's rows at one point in time, as a list of blocks. It is
-// not affected by rows that are added or replaced later. If rows are destroyed or hidden, it is
-// invalidated and its reads fail with ErrErased. It reads each block in a separate transaction, so
-// it can stay open for hours. It is safe for concurrent use.
+// not affected by rows that are added or replaced later. If rows are erased, deleted or expire, the
+// snapshot becomes invalid and its reads fail with ErrErased. It reads each block in a separate
+// transaction, so it can stay open for hours. It is safe for concurrent use.
 //
-// Its rows conform to Schema. Unlike Store.Rows, it returns history columns as stored, without
-// rebuilding them from earlier rows.
+// Its rows conform to Snapshot.Schema. Unlike Store.Rows, it returns history columns as stored,
+// without rebuilding them from earlier rows.
 type Snapshot struct {
 	base  *engine.Snapshot
 	table *table.Table
@@ -30,18 +30,18 @@ func (s *Store) Snapshot() *Snapshot { return &Snapshot{s.table.Snapshot(), s.ta
 // Close releases the snapshot. It is idempotent.
 func (sn *Snapshot) Close() { sn.base.Close() }
 
-// Err returns ErrErased if rows have been destroyed or hidden since the snapshot was taken, a
-// different error if the store has been closed, and nil otherwise. Closing the snapshot does not
-// affect the result.
+// Err returns ErrErased if rows have been erased, have been deleted or have expired since the
+// snapshot was taken. It returns a different error if the store has been closed, and nil otherwise.
+// Closing the snapshot does not affect the result.
 func (sn *Snapshot) Err() error { return sn.base.Err() }
 
 // Erased reports whether rows have been erased or deleted since the snapshot was taken, or the
 // store has been closed or dropped. Unlike Err, it ignores expiry.
 func (sn *Snapshot) Erased() bool { return sn.base.Erased() }
 
-// AfterErase arranges to call f in its own goroutine as soon as Err becomes non-nil, even after
-// Close. Callers that keep copies of rows should discard them in f. stop works as in
-// context.AfterFunc.
+// AfterErase arranges to call f in its own goroutine as soon as sn.Err returns an error, even if
+// the snapshot has been closed. Callers that keep copies of rows should discard them in f. The
+// returned function cancels the call, as in context.AfterFunc.
 func (sn *Snapshot) AfterErase(f func()) (stop func() bool) { return sn.base.AfterErase(f) }
 
 // Box returns an encryption key for data that is derived from the snapshot's rows and stored
@@ -72,8 +72,8 @@ func (sn *Snapshot) Version(i int) BlockVersion { return sn.block(i).Version() }
 // CountIn returns the number of rows of block i that are in a split.
 func (sn *Snapshot) CountIn(i int, part Part) int { return sn.block(i).CountIn(part) }
 
-// IsFeedback reports whether block i belongs to the import FeedbackID. It is cheap enough to call
-// for every row.
+// IsFeedback reports whether block i holds rows that were created from the reported outcomes of
+// predictions (see FeedbackID). It is cheap enough to call for every row.
 func (sn *Snapshot) IsFeedback(i int) bool { return sn.base.State().IsFeedback(i) }
 
 // Read reads the rows of block i, from all splits. A block has between 0 and 1,024 rows.
@@ -88,27 +88,27 @@ func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
 // CheckStableSplit returns ErrUnstableSplit if differentially private jobs cannot use the table.
 func (sn *Snapshot) CheckStableSplit() error { return table.CheckStableSplit(sn.base.State()) }
 
-// TrainsPrivately reports whether a differentially private job trains on block i. Such a job still
-// skips the block's rows that are in the test split (Held).
+// TrainsPrivately reports whether a differentially private job trains on block i. Even if the
+// result is true, the job skips the block's test rows.
 func (sn *Snapshot) TrainsPrivately(i int) bool {
 	return table.TrainsPrivately(sn.base.State(), sn.block(i))
 }
 
-// Unencoded returns the indexes of the blocks whose cached text vectors for e are missing or
-// outdated, and the encoding progress in rows.
+// Unencoded returns the indexes of the blocks whose cached text vectors are missing or outdated for
+// the given encoding. It also returns the progress of that encoding, counted in rows.
 func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
 	return table.Unencoded(sn.base.State(), e)
 }
 
 // Vectors returns the text vectors that the store currently caches for block i, including those
-// saved after the snapshot was taken. Damaged vectors are omitted. whole is true if the cache is up
-// to date, so that nothing needs to be saved.
+// saved after the snapshot was taken. Damaged vectors are omitted. The `whole` result is true if
+// the block's cache is up to date, so that no vectors need to be saved.
 func (sn *Snapshot) Vectors(i int, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
 	return sn.table.Vectors(sn.block(i), e)
 }
 
 // SaveVectors adds text vectors to the cache for block i. It stores only vectors whose texts are
-// still in the block, and stores nothing unless e is one of the table's Encodings.
+// still in the block. It stores nothing unless the table uses the given encoding.
 func (sn *Snapshot) SaveVectors(
 	ctx context.Context, i int, e vectorcache.Encoding, more vectorcache.Block,
 ) error {

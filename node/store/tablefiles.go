@@ -68,9 +68,9 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 	return t, nil
 }
 
-// lockDir locks dir against other processes, even while no store in it is open. It waits for the
-// lock as long as bbolt does. On systems that cannot lock a directory, only the stores' own file
-// locks apply.
+// lockDir locks a directory against other processes, even while no store in it is open. If another
+// process holds the lock, lockDir retries for about a second. On systems that cannot lock a
+// directory, only the stores' own file locks apply.
 func lockDir(dir string) (unlock func() error, err error) {
 	for range 20 {
 		release, err := lockdir.LockDir(dir)
@@ -141,13 +141,13 @@ func (t *Tables) openOther(dir string) error {
 			err: fmt.Errorf("%s is missing; put it back, or drop the table",
 				filepath.Join(dir, FileName))})
 	}
-	_ = os.Remove(dir) // succeeds only if the directory is empty
+	_ = os.Remove(dir) // removes the directory only if it is empty
 	return nil
 }
 
-// take adds an opened table to t. An interrupted restore can leave two tables with the same name:
-// the restored table, and the empty table that it was replacing. In that case, take destroys the
-// empty table.
+// take adds an opened table to the node's tables. An interrupted restore can leave two tables with
+// the same name: the restored table, and the empty table that it was meant to replace. In that
+// case, the empty table is destroyed.
 func (t *Tables) take(s *slot) error {
 	twin := t.named(s.name())
 	t.replace(nil, s)

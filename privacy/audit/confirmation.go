@@ -59,10 +59,13 @@ type Confirmation struct {
 	Outcome   string
 	TimeMS    int64 // according to the node's clock
 	Signature []byte
-	// Gaps lists the reasons why an erasure may have missed rows, such as GapDamage. It is NoGaps
-	// if the outcome is OutcomeDone, and a comma-separated list if the outcome is OutcomePartial.
-	// It is set only for erasures, from protocol version 4 on. If it is empty, the node may have
-	// checked only that its tables have a column of customer ids.
+	// The `Gaps` field lists the reasons why an erasure may have missed rows, such as GapDamage. It
+	// is set only for erasures, and has one of three forms:
+	//
+	//   - NoGaps, if the outcome is OutcomeDone.
+	//   - A comma-separated list of reasons, if the outcome is OutcomePartial.
+	//   - Empty, as before protocol version 4. The node may then have checked only that its tables
+	//     have a column of customer ids.
 	Gaps string
 }
 
@@ -98,8 +101,8 @@ func (c *Confirmation) statement(v visitor) {
 	v.uint(&c.Order)
 	word := c.outcomeText()
 	v.str(&word)
-	// This method both encodes and decodes. The string changes only when decoding, and must then be
-	// split into the Outcome and Gaps fields.
+	// This method is used both to encode and to decode. If `word` has changed, it has just been
+	// decoded, and must be split into the Outcome and Gaps fields.
 	if word != c.outcomeText() {
 		c.Outcome, c.Gaps = word, ""
 		if outcome, gaps, _ := strings.Cut(word, ":"); gaps != "" {
@@ -116,7 +119,8 @@ func (c *Confirmation) message(order [32]byte) []byte {
 	return w.Buf
 }
 
-// Sign signs the confirmation with the node's key. order is the digest of the order.
+// Sign signs the confirmation with the node's key. `order` is the digest of the erasure or recall
+// order that is being confirmed.
 func (c *Confirmation) Sign(order [32]byte, key ed25519.PrivateKey) {
 	c.Signature = seal.Sign(key, domainConfirmation, c.message(order))
 }

@@ -51,8 +51,8 @@ func lagrange(holders Set) []scalar {
 	}
 	factors := make([]scalar, len(xs))
 	for i, own := range xs {
-		// above and below are the coefficient's numerator and denominator. Both start at 1, which
-		// is the value of abscissa(0).
+		// `above` is the coefficient's numerator, and `below` is its denominator. Both start at 1,
+		// which is the value of abscissa(0).
 		above, below := abscissa(0), abscissa(0)
 		for j, x := range xs {
 			if j != i {

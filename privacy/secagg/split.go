@@ -20,20 +20,22 @@ type Sets struct {
 	// Barred holds the nodes that must not join a new set, because their rows have already been
 	// summed in a fixed set.
 	Barred map[string]bool
-	// Plain holds the nodes that have already reported on the same rows without masking. A
-	// coordinator could subtract those reports from a fixed set's sum, which would expose the other
-	// members. A new set must therefore satisfy one of two conditions: all its members are in
-	// Plain, or its other members meet the privacy requirements on their own.
+	// The `Plain` field holds the nodes that have already sent unmasked reports about the same
+	// rows. A coordinator could subtract those reports from a fixed set's sum, which would expose
+	// the other members. A new set must therefore satisfy one of two conditions:
+	//
+	//   - All its members have sent unmasked reports.
+	//   - The members that have sent none meet the privacy requirements on their own.
 	Plain map[string]bool
-	// Whole is true if each group is one fixed set. Otherwise, groups have their usual size, and
-	// each group contains smaller fixed sets. A node then sends a second masked input for its set
-	// (see Node.MaskInSet).
+	// The `Whole` field is true if each group is a single fixed set. If it is false, groups have
+	// their usual size and contain smaller fixed sets. In that case, each node sends a second
+	// masked input for its set (see Node.MaskInSet).
 	Whole bool
 }
 
-// Arrange is like the package-level function Arrange, but for a job with fixed sets. Unless s.Whole
-// is true, it also returns the fixed sets within each group. These are the existing sets whose
-// members are all present, and new sets formed from nodes that have evaluations.
+// Arrange is like the package-level function Arrange, but for a job with fixed sets. If s.Whole is
+// false, it also returns the fixed sets within each group. An existing set is included if all its
+// members are present. New sets are formed only from nodes that can evaluate models.
 func (s Sets) Arrange(
 	job string, work [32]byte, t Terms, nodes []*Announcement,
 ) (_ *Roster, within [][]Set, _ []LeftOut) {
@@ -95,8 +97,8 @@ func byName(all []*candidate) map[string]*candidate {
 	return nodes
 }
 
-// completeSets returns the sets whose members are all in the nodes map. As a side effect, it
-// deletes the members of every set, complete or not, from the map.
+// completeSets returns the sets whose members are all in `nodes`. As a side effect, it deletes the
+// members of every set from `nodes`, even if the set is incomplete.
 func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*candidate) {
 	for _, names := range sets {
 		var mates []*candidate
@@ -113,9 +115,9 @@ func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*cand
 	return whole
 }
 
-// makeAdjacent reorders the nodes so that the members of each fixed set are next to each other, at
-// the position of the set's first member. It does the same for the sets that existed before the job
-// was regrouped.
+// makeAdjacent reorders the nodes so that the members of each fixed set are next to each other. It
+// also keeps together the members of each former set, which existed before choir job regroup was
+// run. Each set is placed where its first member was.
 func makeAdjacent(nodes []*candidate) []*candidate {
 	rank := make(map[*candidate]int, len(nodes))
 	for i, c := range slices.Backward(nodes) {
@@ -125,9 +127,9 @@ func makeAdjacent(nodes []*candidate) []*candidate {
 		func(x, y *candidate) int { return cmp.Compare(rank[x.leader()], rank[y.leader()]) })
 }
 
-// leader returns the first member of c's fixed set, which serves to identify the set. If c has no
-// fixed set, leader uses c's set from before the job was regrouped. If c has neither, leader
-// returns c.
+// leader returns a node that identifies c's fixed set: the set's first member. If c has no fixed
+// set, the result is the first member of the set that c had before the job was regrouped. If c had
+// no such set either, the result is c itself.
 func (c *candidate) leader() *candidate {
 	switch {
 	case c.fixedSet != nil:
@@ -151,8 +153,7 @@ func adjustBoundary(nodes []*candidate, from, end int) int {
 }
 
 // sets returns the fixed sets within the group. It keeps each existing set whose members are all in
-// the group. It also forms new sets from the members listed in the loose argument, which belong to
-// no set yet.
+// the group. It also forms new sets from the members in `loose`, which belong to no set yet.
 func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	setOf := func(members []*candidate) (s Set) {
 		for _, c := range members {
@@ -178,12 +179,11 @@ func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	return all
 }
 
-// divide splits a group into fixed sets, and adds each set to the round as a group of its own. If
-// some members fit in no set, divide normally adds the undivided group instead.
+// divide splits a group into fixed sets, and adds each set to the round as a group of its own.
 //
-// The undivided group is not used if subtracting some members' earlier unmasked reports from its
-// sum would expose the other members (see meetsTerms). In that case, divide adds the sets and
-// excludes the leftover members from the round.
+// If some members fit in no set, divide adds the whole group instead, provided that the group meets
+// the privacy requirements (see meetsTerms). If the group does not meet them, divide adds the sets
+// and excludes the leftover members from the round.
 func (a *arrangement) divide(d *draftGroup) {
 	sets, rest := split(d.job, d.members)
 	if len(rest) > 0 && meetsTerms(d.job, d.members) {
@@ -197,10 +197,10 @@ func (a *arrangement) divide(d *draftGroup) {
 	}
 }
 
-// meetsTerms reports whether a fixed set still protects its members if some of them have sent
-// unmasked reports before. A coordinator could subtract those reports from the set's sum, so the
-// other members (see candidate.hidden) must meet the privacy requirements on their own. It returns
-// true if no member is marked as hidden.
+// meetsTerms reports whether a fixed set protects its members even though some nodes have sent
+// unmasked reports. A coordinator could subtract those reports from the set's sum. The members that
+// have sent none (marked by candidate.hidden) must therefore meet the privacy requirements on their
+// own. The result is true if no member is marked.
 func meetsTerms(t Terms, set []*candidate) bool {
 	d := &draftGroup{job: t}
 	for _, c := range set {
@@ -212,11 +212,12 @@ func meetsTerms(t Terms, set []*candidate) bool {
 }
 
 // split divides nodes into the smallest fixed sets that meet the privacy requirements. It adds
-// leftover nodes to those sets where possible, and returns the nodes that fit nowhere as rest.
+// leftover nodes to those sets where possible. The `rest` result holds the nodes that fit in no
+// set.
 //
-// Nodes without evaluations are placed last, because one such node prevents its whole set from
-// reporting evaluations. Nodes with stricter requirements need larger sets, so they are placed
-// first, while enough other nodes are still available.
+// Nodes that cannot evaluate models are assigned last, because one such node prevents its whole set
+// from reporting evaluations. Nodes with stricter requirements need larger sets, so they are
+// assigned first, while enough other nodes are still available.
 func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) {
 	nodes = slices.SortedStableFunc(slices.Values(nodes), func(x, y *candidate) int {
 		return cmp.Or(cmp.Compare(flag(y.Validates), flag(x.Validates)),

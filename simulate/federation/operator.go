@@ -106,9 +106,9 @@ func (a *failoverConn) NewStream(
 // electionTimeout is the maximum time to wait for the coordinators to elect a leader.
 const electionTimeout = 30 * time.Second
 
-// Retry repeats a call while it fails with the gRPC code Unavailable, or with any of the codes that
-// are passed as additional arguments. It gives up after 30 seconds, or when a coordinator or node
-// has failed.
+// Retry repeats a call while it fails with the gRPC code Unavailable, or with one of the additional
+// codes given. It gives up after 30 seconds, or as soon as one of the federation's coordinators or
+// nodes has failed.
 func (f *Federation) Retry(
 	ctx context.Context, call func(ctx context.Context) error, yet ...codes.Code,
 ) error {
@@ -214,8 +214,8 @@ func (f *Federation) Bundle(ctx context.Context) ([]byte, error) {
 
 type chunkStream = grpc.ServerStreamingClient[choirv1.BlobChunk]
 
-// download reads a whole stream, waiting for a leader if necessary. It also works after a
-// coordinator or node has failed.
+// download reads a whole stream, waiting for a leader if necessary. It returns the result of the
+// download even if one of the federation's coordinators or nodes has failed.
 func (f *Federation) download(
 	ctx context.Context, open func() (chunkStream, error),
 ) (body []byte, err error) {

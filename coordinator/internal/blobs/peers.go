@@ -140,8 +140,9 @@ func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string,
 		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
 }
 
-// writeQuorum stores a blob locally by calling keep, and sends it to each peer by calling send. It
-// waits until a majority of the coordinators have stored the blob.
+// writeQuorum stores a blob on this coordinator and its peers, and waits until a majority of the
+// coordinators have stored it. The `keep` callback stores the blob locally, and `send` sends it to
+// one peer.
 func (s *Store) writeQuorum(
 	ctx context.Context, id [32]byte, keep func() error, send func(context.Context, Peer) error,
 ) (_ [32]byte, holders []string, err error) {
@@ -162,8 +163,8 @@ func (s *Store) writeQuorum(
 	if err := keep(); err != nil {
 		return id, nil, &LocalDiskError{err}
 	}
-	// Always list this coordinator among those that store the blob. state.Apply rejects a batch of
-	// updates unless the coordinator that summed it has a copy.
+	// Always list this coordinator as a holder of the blob. A batch of updates is rejected by
+	// state.Apply unless the coordinator that summed the batch holds a copy.
 	holders = []string{s.Self}
 	var reasons []error
 	for range peers {
@@ -196,8 +197,8 @@ type LocalDiskError struct{ error }
 func (e *LocalDiskError) Unwrap() error { return e.error }
 
 // offer sends a blob to a peer. If maxSendsPerPeer sends to that peer are already in progress, it
-// waits for one to finish. Cancelling the context named caller aborts this wait, but does not abort
-// a send that has already started.
+// waits for one to finish. Cancelling the `caller` context aborts this wait, but does not abort a
+// send that has already started.
 func (s *Store) offer(
 	background, caller context.Context, p Peer, send func(context.Context, Peer) error,
 ) error {

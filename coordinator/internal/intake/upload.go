@@ -32,9 +32,9 @@ type upload struct {
 	node   string
 }
 
-// take receives a node's encrypted update (its envelope) and stores it in the spool, the temporary
-// storage for uploads. It then waits for a free slot in the given queue, and verifies the envelope.
-// The queue limits how many verified updates the coordinator keeps at once.
+// take receives a node's encrypted update (its envelope) and writes it to temporary storage. It
+// then waits for a free slot in `queue`, and verifies the envelope. The queue limits how many
+// verified updates the coordinator keeps at once.
 func (u *upload) take(
 	queue Slots, verify func(*spooledEnvelope) (*Update, error),
 ) (*Update, error) {

@@ -18,8 +18,8 @@ const addValidationRows = "import more rows on the nodes, so that their validati
 
 // stall describes why a running job cannot start a round or publish a release.
 type stall struct {
-	// The text field describes the problem, and follows the job's name in the alert. The fix field
-	// describes how to solve the problem.
+	// `text` describes the problem. The alert shows it after the job's name. `fix` describes how to
+	// solve the problem.
 	text, fix string
 	nodes     []string
 }
@@ -110,8 +110,8 @@ func (a *assessor) unlessStarting(s *stall) *stall {
 
 func (a *assessor) isStarting() bool { return a.Now.Sub(a.Started) < startGrace }
 
-// isRunDue reports whether a recurring job's next regular run is due. A trial is an extra run, so
-// no regular run is due directly after it.
+// isRunDue reports whether a recurring job's next regular run is due. Trials are extra runs and do
+// not count as regular runs.
 func (a *assessor) isRunDue(j *state.Job) bool { return j.Ending.Owed <= a.Now.UnixMilli() }
 
 // isOnHold reports whether a recurring job is skipping its runs because of a problem with the
@@ -146,9 +146,9 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 	return len(metrics) == 0 || metrics[0] == task.Unknown
 }
 
-// thenRun returns the last part of an alert's fix, for a fix that takes effect only in the job's
-// next run. The text explains how to start that run now or, if that is impossible, that the alert
-// will clear with the next run.
+// thenRun returns text to append to an alert's suggested fix, if the fix takes effect only in the
+// job's next run. The text gives the command that starts a run now. If the job cannot be run early,
+// the text says that the alert will clear with the next run.
 func thenRun(j *state.Job) string {
 	// An operator cannot start an early run of a job that is masked, private or approved by an
 	// officer.

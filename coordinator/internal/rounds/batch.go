@@ -38,8 +38,9 @@ type batchBody struct {
 }
 
 // newBatchBody encodes a batch of updates in the smallest format that every recipient can decrypt.
-// The recipients are the coordinators' public epoch keys. sumSize is the encoded size of the sum of
-// the updates. If keepUpdates is true, the batch holds the individual updates, not just their sum.
+// `recipients` holds the coordinators' public epoch keys. `sumSize` is the size of the updates' sum
+// when encoded. If `keepUpdates` is true, the batch holds the individual updates instead of their
+// sum.
 func newBatchBody(
 	updates []*intake.Update, sum updatecodec.Sum, sumSize int64, keepUpdates bool,
 	recipients []string,

@@ -10,8 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// explainSets is called for a round whose evaluations are summed over fixed sets. If the round has
-// produced no evaluation, it records the reason for the job's status.
+// explainSets records, for the job's status, why a round produced no evaluation. It is called for
+// rounds whose evaluations are summed over fixed sets.
 func (u *unmasking) explainSets() {
 	j := u.Replica.State().Jobs[u.job]
 	u.reports.edit(u.job, func(r *stepReport) {
@@ -24,8 +24,9 @@ func (u *unmasking) explainSets() {
 	})
 }
 
-// whyUnevaluated explains why the fixed sets in the round's cohort produced no evaluation, and
-// names the nodes responsible. The second result is true if the cause is that members were missing.
+// whyUnevaluated explains why a round's fixed sets produced no evaluation, and names the nodes
+// responsible. The `absence` result is true if the cause is that some members of the sets were
+// missing.
 func (u *unmasking) whyUnevaluated(
 	j *state.Job, validates map[string]bool,
 ) (why string, absence bool) {
@@ -67,9 +68,9 @@ func regroupFix(j *state.Job) string {
 	return "start these nodes or, if they are permanently gone, see choir job regroup " + j.Name
 }
 
-// WithoutSet returns notes for a job's status about online nodes that cannot join a fixed set until
-// an operator acts. It skips the nodes in leftOut, which are excluded for other reasons and need a
-// different fix.
+// WithoutSet returns notes for a job's status. They describe online nodes that cannot join a fixed
+// set until an operator acts. The nodes in `leftOut` are skipped, because they are excluded for
+// other reasons and need a different fix.
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (notes []string) {
@@ -103,12 +104,12 @@ func WithoutSet(
 
 // withoutSet returns the online nodes that cannot join a fixed set, in three lists:
 //
-//   - newcomers: new nodes that are too few to form their own set.
-//   - moved: nodes that have taken over the rows of a set's member.
-//   - exposed: nodes that no set could hide. The other members have sent unmasked reports, which
-//     could be subtracted from the set's sum.
+//   - `newcomers` are new nodes that are too few to form their own set.
+//   - `moved` are nodes that have taken over the rows of a set's member.
+//   - `exposed` are nodes whose values no set would protect. The other members have sent unmasked
+//     reports, which could be subtracted from the set's sum.
 //
-// The command choir job regroup solves the problem only for the first two lists.
+// Running choir job regroup helps only the nodes in the first two lists.
 func withoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (newcomers, moved, exposed []string) {

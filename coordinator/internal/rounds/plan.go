@@ -76,14 +76,14 @@ func (rs *Rounds) plan(
 				}
 			}
 			if err := rs.dryRunOpen(s, open); err == nil || !errors.Is(err, state.ErrCohort) {
-				// The round can open, or it fails for a reason other than too few nodes. In the
-				// second case, waiting would not help. Propose the round anyway, so that the
-				// rejection is recorded as the reason for the failure.
+				// Propose the round unless it would be rejected for having too few nodes. Waiting
+				// would not fix any other error, and proposing the round records that error as the
+				// reason for the failure.
 				return open, nil
 			}
-			// Too few nodes are available and have privacy budget left. This may change, because
-			// other rounds may release budget that they have reserved. Wait and check again, rather
-			// than propose a command that would be rejected.
+			// Too few of the available nodes have privacy budget left, so the round would be
+			// rejected. Wait and check again, because other rounds may release budget that they
+			// have reserved.
 		}
 		if j.IsQuery() && waited > queryCohortTimeout {
 			return nil, &abandonError{whyQueryNotOpened(nodes)}

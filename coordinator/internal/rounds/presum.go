@@ -16,12 +16,12 @@ import (
 // waits.
 
 // presum is the sum of the updates that have arrived so far for the next batch. The collector holds
-// its busy semaphore while this sum exists.
+// the semaphore Collector.busy while this sum exists.
 type presum struct {
 	sum   updatecodec.Sum
 	added []*intake.Update
-	// stuck is true if an update could not be added to the sum. Summing in advance then stops.
-	// Collector.commit later runs into the same error and reports it.
+	// `stuck` is true if adding an update to the sum failed. No more updates are then added in
+	// advance. The error is reported later, when Collector.commit tries to add the same update.
 	stuck bool
 }
 
@@ -63,15 +63,14 @@ func (h presum) remaining(batch []*intake.Update) []*intake.Update {
 }
 
 const (
-	// The collector waits longer for a batch to fill if the updates are large. It waits one extra
-	// second for every batchDelayRate bytes in the size of an update.
+	// batchDelayRate converts the size of an update to the extra time that the collector waits for
+	// a batch to fill. It is in bytes per second.
 	batchDelayRate = 10 << 20
 	// maxExtraDelay limits the extra time that the collector waits for a batch of large updates to
 	// fill. The batch must be committed before its nodes give up and switch to another coordinator.
 	maxExtraDelay = 3 * time.Second
-	// commitMargin is the time that is reserved for committing a batch before an attempt's
-	// deadline. During this time, the collector does not wait longer than usual for a batch to
-	// fill.
+	// commitMargin is the time before an attempt's deadline that is reserved for committing a
+	// batch. Within this margin, the collector no longer waits extra time for a batch to fill.
 	commitMargin = 5 * time.Second
 )
 

@@ -27,7 +27,8 @@ func (h Hour) Time() time.Time { return time.Unix(int64(h)*3600, 0) }
 
 func (h Hour) day() int64 { return int64(h) / 24 }
 
-// Record is a table's import history. Adding rows changes it at most once an hour.
+// Record is a table's import history. Its times are whole hours, so the arrival of rows changes it
+// at most once an hour.
 type Record struct {
 	Imported Hour // when the last file was imported
 	Arrived  Hour // when the last file or rows arrived

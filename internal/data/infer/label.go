@@ -66,9 +66,12 @@ func (d *drafter) guessLabel() *profile {
 	if item := d.itemColumn(); boolean == nil && item != nil {
 		return item
 	}
-	// The last column is the preferred label, unless the file has a boolean column. In that case,
-	// the last column is chosen only if it is numeric, another column predicts it, and no column
-	// predicts the boolean column. The boolean column is then probably a feature.
+	// Prefer the last column as the label. If the file has a boolean column, choose the last column
+	// only if all of the following hold, which suggests that the boolean column is a feature:
+	//
+	//   - The last column is numeric.
+	//   - Some other column helps to predict the last column.
+	//   - No column helps to predict the boolean column.
 	if end != nil && end.canBeLabel(d.rows) &&
 		(boolean == nil || end.column.Kind == schemas.Numeric && d.predictable(end) > .1 &&
 			d.predictable(boolean) < .01) {
@@ -111,7 +114,7 @@ func (d *drafter) predictable(label *profile) (best float64) {
 }
 
 // missing returns the number of rows in which the column's value is missing. Markers such as NA
-// count as missing unless the column lists non-numeric categories.
+// count as missing, except in a column of non-numeric categories.
 func (p *profile) missing(rows int) int {
 	if len(p.column.Categories) > 0 && !p.fits(schemas.Numeric) {
 		return rows - p.values
@@ -119,8 +122,8 @@ func (p *profile) missing(rows int) int {
 	return rows - p.values + p.nullWords
 }
 
-// canBeLabel reports whether the column holds classes or numbers, is not constant, and has no
-// missing or personal values.
+// canBeLabel reports whether the column is suitable as a label. It must hold classes or numbers,
+// must not be constant, and must have no missing values or personal data.
 func (p *profile) canBeLabel(rows int) bool {
 	return p.isPlainFeature() && !p.withheld && p.missing(rows) == 0 && len(p.words) != 1
 }
@@ -139,7 +142,7 @@ func (p *profile) nonNullWords() []string {
 		schemas.IsMissingWord)
 }
 
-// isBinaryWith reports whether the column has at most two distinct values, one of which is word.
+// isBinaryWith reports whether the column has at most two distinct values, one of which is `word`.
 func (p *profile) isBinaryWith(word string) bool {
 	if len(p.words) > fewNumbers || p.booleans || p.lists || p.unusable != "" {
 		return false
@@ -148,8 +151,8 @@ func (p *profile) isBinaryWith(word string) bool {
 	return len(words) <= 2 && slices.Contains(words, word)
 }
 
-// positive guesses the positive class of a label with two values: the value that means yes, or else
-// the rarer value. It returns "" for other labels.
+// positive guesses the positive class of a label with two values. It prefers a value that means
+// yes, and otherwise chooses the rarer value. It returns "" for other labels.
 func (p *profile) positive() string {
 	words := p.nonNullWords()
 	if len(words) != 2 || !p.isBinaryWith(words[0]) || p.fits(schemas.Numeric) && p.header.Measure {
@@ -168,14 +171,14 @@ func (p *profile) positive() string {
 }
 
 // asLabel converts the column to a kind that is valid for a label. It returns an error if the
-// column cannot be a label. The last argument is true if the format options specify which label
-// value means true.
+// column cannot be a label. `positive` is true if the format options name the label's positive
+// class.
 func (p *profile) asLabel(rows int, positive bool) error {
 	was, why := p.column, p.ignored
 	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""
 	h := p.header
-	// Many distinct integers are classes only if the column name suggests it. A column named
-	// "target" may hold counts.
+	// Treat a column with many distinct integers as classes only if its name suggests so, like
+	// "label". The name "target" is not enough, because such a column may hold counts.
 	classes := p.mayBeClasses() || p.whole && !p.hasUnits() &&
 		(h.Code || h.Item || h.ID || strings.EqualFold(p.name, "label"))
 	switch {

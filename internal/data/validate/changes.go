@@ -30,9 +30,11 @@ func (n *Changes) Replace(line int, before, after float64) {
 }
 
 // CheckChanges returns a warning if a column's new or changed values differ greatly in scale from
-// its earlier values. Otherwise it returns nil. For a table with a key, CheckColumn does not report
-// such a warning for the whole file but saves it in r.Held. The result of CheckChanges replaces
-// that saved warning.
+// its earlier values. Otherwise it returns nil.
+//
+// If the table has a key column, CheckColumn has already checked the scale of the whole file, and
+// has saved any warning in r.Held without reporting it. The result of CheckChanges replaces that
+// saved warning.
 func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	past, held := r.Past[name], func(w Warning) bool { return w.Column == name }
 	if past == nil || n.after.n >= maxChanged && slices.ContainsFunc(r.Held, held) {
@@ -40,9 +42,9 @@ func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	}
 	r.Held = slices.DeleteFunc(r.Held, held)
 	w, rows := past.checkJump(&n.added, nil), "in the new rows, "
-	// The changed rows may not be typical of the table, because the largest accounts change most
-	// often. So check their new values only if these also differ in scale from the same rows' old
-	// values.
+	// The changed rows may not be typical of the table. For example, the largest accounts change
+	// most often. So compare the changed rows with the table only if their new values differ in
+	// scale from their own old values.
 	moved := n.before.n == 0 || math.Abs(n.after.all().mean-n.before.all().mean) >= jumpSteps ||
 		n.after.compare(&n.before, &histogram{}) != nil
 	if moved && (w == nil || w.Level == Possible) {

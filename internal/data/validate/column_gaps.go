@@ -6,33 +6,36 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// fillRate counts all rows, and the rows whose number is neither 0 nor missing.
+// fillRate records how many of a numeric column's rows are filled. A row is filled if its value is
+// neither 0 nor missing.
 type fillRate struct{ rows, filled int }
 
-// isEmpty reports whether all values are 0 or missing, in enough rows to rule out chance.
+// isEmpty reports whether all values are 0 or missing. It requires at least five rows, because
+// fewer could all be empty by chance.
 func (f fillRate) isEmpty() bool { return f.rows >= 5 && f.filled == 0 }
 
 // checkEmptied returns a warning if a column that used to have numbers is now all 0 or missing.
-// Otherwise it returns nil. The last argument is the number of rows that have no label yet. Such
-// rows are not counted, because they may legitimately lack other values too.
+// Otherwise it returns nil. `open` is the number of rows that have no label yet. Such rows are not
+// counted, because they may legitimately lack other values too.
 func (p *History) checkEmptied(c *Column, open int) *Warning {
 	if c.magnitudes.n > 0 || c.magnitudes.zeros+c.missing-open < minHistory || p.wasEmpty ||
 		p.currentFill.isEmpty() {
 		return nil
 	}
-	// Warn only if the column was usually filled in earlier imports and its values varied. A column
-	// that was often empty, such as a discount, can legitimately become all empty. A value that
-	// repeats in consecutive rows, such as a day's rainfall, counts only once, because those rows
-	// are not independent evidence.
+	// Warn only if the column was usually filled in earlier imports. A column that was often empty,
+	// such as a discount, can legitimately become all empty.
+	//
+	// Also require enough earlier values. Equal values in consecutive rows, such as a day's
+	// rainfall, count only once, because they are not independent evidence.
 	if 2*p.fill.filled < p.fill.rows || p.since.all().runs+p.before.all().runs < minHistory {
 		return nil
 	}
 	w := &Warning{Kind: Emptied, Level: Possible, Line: c.firstLine, Hint: "check how the file was " +
 		"exported",
 		Message: "all values are 0 or empty, which was not the case in any earlier import"}
-	// Decide how many rows must be corrected before the warning is cleared. Correct data may
-	// contain zeros too, so not every row needs a value. Require half the number that would be
-	// filled at the column's usual rate.
+	// Decide how many rows must get a non-zero value before the warning is cleared. Correct data
+	// may contain zeros too. So estimate from earlier imports how many of these rows should be
+	// non-zero, and require half that number.
 	rows := (c.magnitudes.zeros + c.missing - open) * p.fill.filled / (2 * p.fill.rows)
 	w.Pending = Pending{Rows: rows, Small: true}
 	if 10*p.fill.filled >= 9*p.fill.rows {
@@ -41,9 +44,9 @@ func (p *History) checkEmptied(c *Column, open int) *Warning {
 	return w
 }
 
-// millionSteps is the number of bins of the logarithmic histogram that span a factor of one
-// million. A number that exceeds all earlier ones by this factor is assumed to be an error, such as
-// a barcode in a column of amounts. No real distribution has such a long tail.
+// millionSteps is a factor of one million, measured in bins of the logarithmic histogram. A number
+// that exceeds all earlier ones by this factor is assumed to be an error, such as a barcode in a
+// column of amounts. No real distribution has such a long tail.
 const millionSteps = 40
 
 // checkExtreme returns a warning if a number is over a million times larger than earlier numbers

@@ -62,7 +62,8 @@ func chooseCode(u []uint64, sum uint64, width uint) (code int, k uint) {
 	n := uint64(len(u))
 	// For a geometric distribution, the best Rice parameter k has 2^k ≈ 0.7·mean + 0.4.
 	riceK := uint(bits.Len64((sum + n/2) * 33 / 32 / n >> 1))
-	// Estimate the order of the gamma code from the mean logarithm of every fourth number.
+	// Estimate the best parameter k for the gamma code from the numbers' mean logarithm. Only every
+	// fourth number is sampled.
 	var logs uint64
 	for i := 0; i < len(u); i += 4 {
 		logs += uint64(log2(2*u[i] + 1))
@@ -162,8 +163,8 @@ func (w *writer) sparse(u []uint64, n int, nested []uint64) {
 	w.list(values, nested)
 }
 
-// list reads a list into u. Even if the input is corrupt, no number exceeds 2^63 by more than a
-// small constant, so callers need not check for overflow.
+// list decodes a list of numbers into u. `nested` is scratch space. Even if the input is corrupt,
+// each number is at most slightly above 2^63, so callers need not check for overflow.
 func (r *reader) list(u, nested []uint64) {
 	switch r.readBits(2) {
 	case packed:

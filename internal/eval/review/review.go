@@ -19,8 +19,8 @@ import (
 const Bands = 25
 
 // BandEnd returns the fraction of a node's rows, in millionths, that are in the given age band or a
-// newer one. The fraction is 100% for the oldest band, and halves with every two bands towards the
-// newest.
+// newer one. The fraction is 100% for the oldest band. Going towards the newest band, it halves
+// every two bands.
 func BandEnd(band int) uint32 {
 	older := Bands - 1 - band
 	return [2]uint32{1_000_000, 707_107}[older%2] >> (older / 2)
@@ -51,8 +51,8 @@ type Review struct {
 	CheckedRows int64 `json:",omitempty"`
 	// WindowRows is the number of rows in the range that the run trains on (Plan.Train).
 	WindowRows int64 `json:",omitempty"`
-	// NewRows is the number of rows that arrived after Plan.Judge.At, the reference time of the
-	// run's validation window.
+	// NewRows is the number of rows that arrived after the run's validation rows were selected (at
+	// the time Plan.Judge.At).
 	NewRows int64 `json:",omitempty"`
 }
 
@@ -61,8 +61,8 @@ type Model struct {
 	// Ages summarises the model's loss on the validation rows, with one element for each age band,
 	// newest first. Bands with too few rows have been merged into older bands.
 	Ages []eval.Moments `json:",omitempty"`
-	// Gain summarises the served model's loss minus this model's loss, for each row in the
-	// validation window. A positive mean shows that this model is better.
+	// Gain summarises the served model's loss minus this model's loss, over the validation rows
+	// that the run uses. A positive mean shows that this model is better.
 	Gain eval.Moments `json:",omitzero"`
 	// WorseNodes is the number of nodes on which this model is significantly worse than the served
 	// model.

@@ -94,7 +94,8 @@ func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	return j.Algorithm, err
 }
 
-// algorithmFor is like Algorithm but takes the already parsed settings and schema. It modifies s.
+// algorithmFor is like Algorithm but takes settings and a schema that are already parsed. It
+// modifies the settings.
 func algorithmFor(
 	spec *choirv1.JobSpec, s *fedavg.Settings, schema *schemas.Schema,
 ) (*fedavg.Algorithm, error) {

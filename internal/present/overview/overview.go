@@ -31,7 +31,7 @@ const (
 	Disk        = "disk"        // nodes are low on disk space
 	Blocked     = "blocked"     // nodes cannot install a release, or reject it
 	Certificate = "certificate" // a certificate expires soon
-	Approval    = "approval"    // a job, an update or a new coordinator is awaiting approval
+	Approval    = "approval"    // a job, a job update or a new coordinator is awaiting approval
 	Canary      = "canary"      // a canary has long been awaiting promotion or rollback
 )
 

@@ -49,7 +49,8 @@ func (c Intervals) SVG() string {
 		`role="img" aria-label="%s"><text y="14" font-weight="600">%[2]s</text>`, baseY+below,
 		html.EscapeString(c.Title))
 	x := c.scale()
-	// Widening the range by a quarter gives a larger spacing, so the axis has at most five ticks.
+	// Compute the tick spacing for a range that is 25% wider, so that the axis has at most five
+	// ticks.
 	step := niceStep((x.high - x.low) * 1.25)
 	for _, v := range ticks(math.Ceil(x.low/step)*step, x.high, step) {
 		fmt.Fprintf(&b, `<line class="grid" x1="%.1f%%" x2="%.1[1]f%%" y1="%g" y2="%g"/>`, x.at(v),

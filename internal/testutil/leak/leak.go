@@ -12,8 +12,8 @@ import (
 	"go.uber.org/goleak"
 )
 
-// Main runs the tests, checks for leaked goroutines and exits. Call it from TestMain. parallel is
-// the default value of the -parallel flag.
+// Main runs the tests, checks for leaked goroutines and exits. Call it from TestMain. The
+// `parallel` argument sets the default value of the -parallel flag.
 func Main(m *testing.M, parallel int) {
 	// m.Run parses the command line later, so an explicit -parallel flag overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(parallel)); err != nil {

@@ -34,9 +34,9 @@ type rowScore struct {
 	predicted float64 // probability of true, or the predicted number
 	label     float64 // 1 for true, 0 for false, or the number
 	logLoss   float64 // log loss of the prediction; meaningful only for a boolean or category label
-	// rank is the position of the true item among the recommended items, starting at 1. For a
-	// category label, it is 1 if the predicted class is correct. In all other cases it has the
-	// value of the constant named missed.
+	// `rank` is the position of the true item among the recommended items, starting at 1. For a
+	// category label, it is 1 if the predicted class is correct. Otherwise it is the constant
+	// `missed`.
 	rank int
 }
 
@@ -91,7 +91,7 @@ type scorer struct {
 	kind        schemas.Kind
 	rows, sum   float64
 	counts      map[string]float64 // occurrences of each class or item
-	classes     []string           // the keys of counts, the most frequent first
+	classes     []string           // the classes or items seen so far, the most frequent first
 	calibration bool               // also report the ratio of mean prediction to mean label
 	repeats     bool               // the recommender may recommend items that a customer already has
 }
@@ -119,7 +119,8 @@ func labelValue(label string) float64 {
 	if label == "TRUE" {
 		return 1
 	}
-	// The label FALSE fails to parse, which gives the correct value, 0.
+	// Ignore the error. For the label FALSE, ParseFloat fails and returns 0, which is the correct
+	// value.
 	x, _ := strconv.ParseFloat(label, 64)
 	return x
 }

@@ -27,15 +27,16 @@ import (
 // Config describes a sweep.
 type Config struct {
 	Setups   []Setup // must be in the same order on every machine
-	Shard    Shard   // the cells to run on this machine
-	Dir      string  // output directory for the cells and the report
+	Shard    Shard   // the share of the sweep's runs to do on this machine
+	Dir      string  // output directory for the runs and the report
 	Fidelity simulate.Fidelity
-	Parallel int             // number of concurrent cells; 0 means one per core
+	Parallel int             // number of concurrent runs; 0 means one per core
 	Version  string          // version of choir, recorded in the results
 	Loader   *dataset.Loader // loads the data sets; must not be nil
 
-	// The callbacks may be nil. They are called in this order, and never concurrently.
-	// receives the numbers of runs on this machine and in the whole sweep
+	// The callbacks below may be nil. They are called in the order listed, and never concurrently.
+	//
+	// `Planned` receives the number of runs on this machine and the number in the whole sweep.
 	Planned  func(cells, total int)
 	Checked  func(rejected []Failure)
 	Progress func(Progress)
@@ -46,8 +47,8 @@ type Progress struct {
 	// numbers of all runs and of finished runs; a failed run counts as finished
 	Cells, FinishedCells   int
 	Rounds, FinishedRounds int
-	// SkippedRounds counts the finished rounds that did not need to run, because an earlier sweep
-	// ran them or a run reached its target early.
+	// SkippedRounds is the number of rounds that count as finished without being run. Either an
+	// earlier sweep has run them, or their run reached its target early.
 	SkippedRounds int
 }
 
@@ -55,8 +56,8 @@ type Progress struct {
 type Result struct {
 	Cells, Total int          // numbers of runs on this machine and in the whole sweep
 	Runs         []report.Run // finished runs, including those that diverged
-	Rejected     []Failure    // cells with invalid settings, which did not start
-	Failed       []Failure    // cells that failed or diverged
+	Rejected     []Failure    // runs that did not start because their settings are invalid
+	Failed       []Failure    // runs that failed or diverged
 	Skipped      int          // number of runs that were skipped because they had already finished
 	// number of runs that were skipped because another version of choir had finished them
 	OtherVersion int
@@ -64,16 +65,16 @@ type Result struct {
 	Page         string // path of the HTML report; empty if there are no runs
 }
 
-// Failure describes why a cell has no usable result.
+// Failure describes why one run of a sweep has no usable result.
 type Failure struct {
-	Cell  string // name of the cell's directory
+	Cell  string // name of the run's directory
 	Setup int    // index in Config.Setups
 	Err   error
 }
 
-// Run runs the unfinished cells of the shard and writes the report. A failed cell does not stop
-// other cells; it is listed in the Result and not returned as an error. If ctx is cancelled or the
-// report cannot be written, Run returns the error together with the partial result.
+// Run performs this machine's unfinished runs of a sweep, and writes the report. A failed run does
+// not stop the others. It is listed in the Result and not returned as an error. If ctx is cancelled
+// or the report cannot be written, Run returns the error together with the partial result.
 func Run(ctx context.Context, cfg Config) (*Result, error) {
 	all, err := expand(cfg.Setups, cfg.Fidelity)
 	if err != nil {
@@ -115,7 +116,7 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 type sweeper struct {
 	cfg Config
 
-	mu       sync.Mutex // guards result and progress while cells run
+	mu       sync.Mutex // guards `result` and `progress` during the sweep
 	result   *Result
 	progress Progress
 }
@@ -151,9 +152,9 @@ func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
 	return valid
 }
 
-// runCells runs the cells until all have finished or ctx is cancelled. By default it runs one cell
-// per core, because parts of a small model's round are single-threaded. If there are fewer cells
-// than cores, each cell gets several cores.
+// runCells performs the given runs (cells) of a sweep until all have finished or ctx is cancelled.
+// By default it starts one run per core, because a single run of a small model is partly
+// single-threaded. If there are fewer runs than cores, each run gets several cores.
 func (s *sweeper) runCells(ctx context.Context, cells []cell) {
 	cores, parallel := runtime.GOMAXPROCS(0), s.cfg.Parallel
 	if parallel == 0 {
@@ -172,7 +173,7 @@ func (s *sweeper) runCells(ctx context.Context, cells []cell) {
 	_ = g.Wait() // The goroutines return no errors, so a failed run does not stop the sweep.
 }
 
-// runCell runs or resumes a cell.
+// runCell starts or resumes one run (cell) of the sweep.
 func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
 	dir, lastRound := filepath.Join(s.cfg.Dir, c.dir), 0
 	r, err := RunOne(ctx, RunConfig{

@@ -76,12 +76,13 @@ type Result struct {
 	// BestLocal holds the best metrics that the nodes reach without a federation.
 	BestLocal Metrics `json:"best_alone"`
 	Outcome   Outcome `json:"outcome"`
-	// Gain and GainOverBaseline measure the best model in the form that nodes would serve,
-	// including any personalisation.
+	// Gain and GainOverBaseline are measured for the best model as nodes would serve it, including
+	// any personalisation.
 	Gain             *Gain `json:"gain,omitempty"` // improvement over the nodes' best local models
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
-	// If the schema has text encoders, Hashed is the default model trained on hashed n-grams
-	// instead, and GainOverHashed is the best model's gain over it.
+	// Hashed holds the results of the default model when it is trained on hashed n-grams instead of
+	// a text encoder's vectors. GainOverHashed is the best model's gain over that model. Both are
+	// set only if the schema has text encoders.
 	Hashed         *Model `json:"hashed,omitempty"`
 	GainOverHashed *Gain  `json:"gain_over_hashed,omitempty"`
 	// Importance lists the columns that the best model relies on, most important first.
@@ -122,8 +123,9 @@ type Model struct {
 
 	scorer
 	candidate candidate
-	// These slices are indexed by node.
-	// each node's personal model, or the federated model if the node has none
+	// The slices below are indexed by node.
+	//
+	// `predictors` holds each node's personal model, or the federated model if the node has none.
 	predictors   []rowPredictor
 	servedScores []scores // test scores of the model that each node would serve
 	sharedScores []scores // test scores of the federated model without personalisation
@@ -144,8 +146,8 @@ type Node struct {
 	// BestLocal holds the metrics of the node's best local model, which BestLocalModel names.
 	BestLocal      Metrics `json:"best_alone"`
 	BestLocalModel string  `json:"best_alone_model"`
-	// Gain is the gain of Federated over BestLocal. It is nil if the metric cannot be computed on
-	// the node's test rows.
+	// Gain is the improvement of the node's federated model over its best local model. It is nil if
+	// the metric cannot be computed on the node's test rows.
 	Gain     *Gain `json:"gain,omitempty"`
 	Improves bool  `json:"gains"` // true if Gain is positive
 }

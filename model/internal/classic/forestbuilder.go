@@ -30,7 +30,7 @@ type forestNode struct {
 	left      int32
 	input     int32
 	threshold float32
-	score     int16 // the first score that the leaves of this subtree add to
+	score     int16 // index of the first output that this subtree's leaves add to
 	built     bool
 }
 
@@ -160,8 +160,8 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 	}
 	passes, unknown := n.passes(f.eval(math.MaxFloat32)), n.passes(f.eval(missing))
 	rest, split := side(passes), false
-	// One split of the source model may become a chain of threshold splits. This function adds a
-	// split with the given threshold to the front of the chain.
+	// One split of the source model may become a chain of threshold splits. The `before` function
+	// adds a split with the given threshold to the front of the chain.
 	before := func(cut float32) {
 		passes, split = !passes, true
 		p.slots = append(p.slots, rest, side(passes))
@@ -176,8 +176,8 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 			before(cut)
 		}
 	}
-	// If no threshold changes the result of the test, the original split may still separate missing
-	// values from all other values. Express that as a split at the largest float32.
+	// Even if no threshold is needed, the original split may separate missing values from all other
+	// values. Represent such a split with the largest float32 as its threshold.
 	if !split && unknown != passes {
 		passes, rest = unknown, side(unknown)
 		before(math.MaxFloat32)

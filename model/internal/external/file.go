@@ -29,8 +29,8 @@ func parseDescription(f *safetensors.File) (*External, error) {
 }
 
 // Import reads a job's initial safetensors file and returns the model's description and parameters.
-// personal and frozen are glob patterns for tensor names. Errors refer to the job's architecture
-// settings.
+// `personal` and `frozen` are glob patterns for tensor names. Error messages name the job's
+// `architecture` setting that is at fault.
 func Import(file []byte, personal, frozen []string) (e *External, params []float32, err error) {
 	f, err := safetensors.Read(file)
 	if err == nil {
@@ -103,5 +103,6 @@ func Trained(e *External, params []float32) []safetensors.Tensor {
 	return e.tensors(params)[:len(e.trained)]
 }
 
-// All returns all tensors, the trained ones in float32. They share the parameters' memory.
+// All returns all of the model's tensors. The trained tensors are float32, and share their memory
+// with `params`.
 func All(e *External, params []float32) []safetensors.Tensor { return e.tensors(params) }

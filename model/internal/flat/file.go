@@ -41,8 +41,9 @@ func (l Layout) Encode(
 	return file, nil
 }
 
-// untransposed returns the tensors for Encode to write. They share memory with the arguments, so
-// float32 weights are not yet transposed and still have the input axis first.
+// untransposed returns the tensors that Encode writes to a file. The tensors share memory with the
+// arguments. Their float32 weights therefore still have the input axis first, and must be
+// transposed for the file.
 func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
 	var ts []safetensors.Tensor
 	for i, t := range l {
@@ -106,8 +107,8 @@ func (l Layout) FromFile(
 	}
 	// Check all tensors before allocating, so that a small file cannot cause a large allocation.
 	// Even a sparse tensor takes one bit per weight in the file, so the allocation is at most eight
-	// times the file size. The exception is tensors with Grows set: the file omits their trailing
-	// zeros, so they can need more memory.
+	// times the file size. Tensors whose `Grows` field is true can need more memory, because the
+	// file omits their trailing zeros.
 	for _, t := range l {
 		if err := t.checkFile(file, int8 && t.numScales() > 0); err != nil {
 			return nil, nil, err
@@ -222,7 +223,8 @@ func ToFile(t Tensor, params []float32) []float32 {
 	return turned
 }
 
-// fromFile decodes the tensor's bytes from a file into the flat parameters.
+// fromFile decodes the tensor's bytes from a model file, and stores the values at the tensor's
+// offset in `params`.
 func (t Tensor) fromFile(params []float32, file []byte) error {
 	body := params[t.Offset : t.Offset+t.Len()]
 	if !t.Weight {

@@ -54,9 +54,8 @@ func repeatsLetter(letters string) bool {
 		func(r rune) bool { return strings.Count(letters, string(r)) > 1 })
 }
 
-// filterLetters returns a subset of the letters in its first argument. With wanted=true, it keeps
-// the letters that also occur in the second string. With wanted=false, it keeps the letters that do
-// not.
+// filterLetters returns a subset of `letters`. If `wanted` is true, it keeps those that also occur
+// in `others`. If `wanted` is false, it keeps those that do not.
 func filterLetters(letters, others string, wanted bool) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune(others, r) != wanted {
@@ -66,7 +65,8 @@ func filterLetters(letters, others string, wanted bool) string {
 	}, letters)
 }
 
-// contract multiplies two operands and sums over the axes whose letters do not appear in out.
+// contract multiplies two einsum operands, and sums over the axes whose letters do not appear in
+// `out`.
 func (f *formula) contract(a, b einsumOperand, out string) value {
 	a.value, b.value = f.asView(a.value), f.asView(b.value)
 	return f.try(func() (value, error) {
@@ -107,8 +107,8 @@ func (l axisLengths) of(letters string) (shape []int) {
 	return shape
 }
 
-// axisLengthsOf returns the length of each axis of the operands, and the position of the batch axis
-// in the result. The out argument holds the letters of the result's axes.
+// axisLengthsOf returns the length of each axis of the einsum operands, and the position of the
+// batch axis in their product. `out` holds the letters that label the product's axes.
 func axisLengthsOf(out string, factors ...einsumOperand) (all axisLengths, rows int, err error) {
 	all, rows = axisLengths{}, noAxis
 	for _, x := range factors {

@@ -2,11 +2,13 @@ package nn
 
 import "choir.example/model/kernel"
 
-// tableReads records which rows of an embedding table are read by the examples of one privacy unit.
-// Each read has a delta, the gradient with respect to the row that was read. The inputs are
-// effectively one-hot, so only deltas with the same id interact in the gradient norm (Li et al.
-// 2022, §4). An id that occurs once contributes the norm of its delta, and a repeated id
-// contributes the norm of the sum of its deltas.
+// tableReads records the lookups in an embedding table for one privacy unit (an example or a user).
+// It is used to compute the norm of the table's gradient (Li et al. 2022, §4).
+//
+// Each lookup has a delta, which is the gradient with respect to the row that was read. Lookups of
+// different rows affect separate parts of the gradient. A row that was read once therefore
+// contributes the norm of its delta. A row that was read several times contributes the norm of the
+// sum of its deltas.
 type tableReads struct {
 	layer  embedder
 	deltas []float32
@@ -24,7 +26,8 @@ type embedder interface {
 	appendReads(to []tableRead, in []float32) []tableRead
 }
 
-// tableRead records that a table row, multiplied by a weight, contributes to an output.
+// tableRead records one lookup in an embedding table: which row was read, its weight, and the
+// output that it was added to.
 type tableRead struct {
 	row, output int
 	weight      float32
@@ -54,9 +57,9 @@ func (t *tableReads) norm(p *pass) (squares float64) {
 	return squares
 }
 
-// add multiplies the embedding table's gradient by the clipping factor and adds it to the first
-// argument. It uses exactly the values whose norm t.norm last measured, so the clipping bound holds
-// even if the gradients of a repeated id cancel each other.
+// add scales the embedding table's gradient by the clipping factor, and adds the result to `table`.
+// It uses exactly the values that the `norm` method last measured. The clipping bound therefore
+// holds even if the gradients of a repeated id cancel each other.
 func (t *tableReads) add(table []float32, factor float32) {
 	t.eachRow(func(row int, weight float32, d []float32) {
 		kernel.Axpy(table[row*len(d):][:len(d)], factor*weight, d)

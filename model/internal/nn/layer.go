@@ -45,25 +45,25 @@ type pass struct {
 	// accumulate[i] is true if din[i] already holds a gradient from another layer that reads this
 	// input. In that case backward must add to din[i] instead of overwriting it.
 	accumulate []bool
-	// grad receives the parameter gradient from backward. If it is nil, backward applies an SGD
-	// step directly to params.
+	// `grad` receives the parameter gradient from the backward pass. If it is nil, the backward
+	// pass applies an SGD step directly to the parameters.
 	grad []float32
-	// frozen is true if the parameter gradient is not needed, so backward only has to compute din.
+	// `frozen` is true if the parameter gradient is not needed. The backward pass then computes
+	// only the gradients of the inputs.
 	frozen bool
-	// rate is the learning rate. It is used only if grad is nil, when the backward pass updates
-	// params directly.
+	// `rate` is the learning rate. It is used only if `grad` is nil, in which case the backward
+	// pass updates the parameters directly.
 	rate float32
 	// scratch holds the values that the forward pass saves for the backward pass. It is nil unless
 	// train is true.
 	scratch []float32
-	// For an embedding layer, rows records the table rows whose gradients the backward pass has
-	// written.
+	// `rows` records which rows of an embedding table received a gradient in the backward pass.
 	rows      *rowSet
 	work      []float32  // temporary memory, shared by all layers
 	int8Work  []int8     // temporary int8 memory for quantised layers
 	int32Work []int32    // temporary int32 memory for quantised layers
 	train     bool       // whether dropout is active
-	rng       *rand.Rand // random source for dropout; nil unless train is set
+	rng       *rand.Rand // random source for dropout; nil unless `train` is true
 }
 
 // gradTarget returns the destination (dst) for the gradient of params[from:to]. The caller must
@@ -96,8 +96,9 @@ func (p *pass) beta(i int) float32 {
 }
 
 // writeInputGrad writes factor·d to the gradient of input i, starting at the given offset. If
-// another layer has already written that gradient, it adds to it. Otherwise it first clears the
-// buffer, because multiplying the old contents by 0 would keep a NaN from an earlier batch.
+// another layer has already written that gradient, the new values are added to it. Otherwise the
+// buffer is cleared first. Multiplying the old contents by 0 would not be enough, because a NaN
+// from an earlier batch would remain.
 func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	din := p.din[i][at:][:len(d)]
 	if !p.accumulate[i] {
@@ -106,8 +107,9 @@ func (p *pass) writeInputGrad(i, at int, factor float32, d []float32) {
 	kernel.Axpy(din, factor, d)
 }
 
-// inputGradBuffer returns the first n values of din[i], cleared if necessary so that the caller can
-// add to them. It returns nil if that gradient is not needed.
+// inputGradBuffer returns the first n values of the gradient of input i, for the caller to add to.
+// It clears them first, unless another layer has already written to them. It returns nil if that
+// gradient is not needed.
 func (p *pass) inputGradBuffer(i, n int) []float32 {
 	if p.din[i] == nil {
 		return nil

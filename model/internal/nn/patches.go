@@ -19,8 +19,8 @@ type patchGrid struct {
 // copy every value kernel² times.
 type columnMajorImage struct {
 	data []float32
-	// column and row are the distances in data from a pixel to the pixel on its right and to the
-	// pixel below it.
+	// `column` is the offset in `data` from a pixel to the pixel on its right. `row` is the offset
+	// to the pixel below it.
 	column, row int
 }
 
@@ -43,8 +43,8 @@ func (v patchGrid) size() int {
 	return (v.width + 2*v.padding) * v.column()
 }
 
-// view returns a columnMajorImage that uses dst as its memory. If each window is a single pixel, it
-// uses the memory of the original image instead. It copies nothing.
+// view returns a columnMajorImage without copying any pixels. The result uses the memory of `dst`,
+// or the memory of `image` if the kernel covers a single pixel.
 func (v patchGrid) view(dst, image []float32) columnMajorImage {
 	if v.isPointwise() {
 		return columnMajorImage{image[v.firstChannel:], v.channels, v.width * v.channels}
@@ -82,8 +82,8 @@ func (v patchGrid) toColumnMajor(dst, image []float32) columnMajorImage {
 	return t
 }
 
-// fromColumnMajor copies the column-major gradient t to the image argument, which has the normal
-// layout. If the add argument is true, it adds to the existing values instead.
+// fromColumnMajor copies the column-major gradient t to `image`, which has the normal layout. If
+// `add` is true, the gradient is added to the existing values instead.
 func (v patchGrid) fromColumnMajor(image []float32, t columnMajorImage, add bool) {
 	kernel.Move(v.slice(image), v.inner(t.data), v.height, v.width, v.numChannels, add)
 }
@@ -93,15 +93,16 @@ func (v patchGrid) at(x, y int) int {
 	return (x+v.padding)*v.column() + (y+v.padding)*v.numChannels
 }
 
-// rows returns the windows of the first output row as a matrix, with perRow windows in each matrix
-// row. The windows of each following output row are stride pixels further down.
+// rows returns the kernel windows for the first row of the output, as a matrix with v.perRow
+// windows in each matrix row. The windows for each following output row lie v.stride pixels further
+// down in the image.
 func (v patchGrid) rows(t columnMajorImage) kernel.Strided {
 	return kernel.Strided{Data: t.data, Row: v.perRow * v.stride * t.column, Column: 1,
 		Block: v.block(), Jump: t.column}
 }
 
-// all returns a view of every kernel window in the image t, for a convolution whose output has rows
-// × columns pixels.
+// all returns a view of every kernel window in the image t. `rows` and `columns` are the height and
+// width of the convolution's output.
 func (v patchGrid) all(t columnMajorImage, rows, columns int) kernel.Windows {
 	return kernel.Windows{Data: t.data, Lines: rows, Columns: columns, Down: v.stride * t.row,
 		Right: v.stride * t.column, Blocks: v.kernel, Block: v.block(), Jump: t.column}

@@ -15,8 +15,8 @@ const (
 // step returns the side length of an output tile.
 func (c Conv) step() int { return tileSide + 1 - c.Kernel }
 
-// outputs and tiles return the number of output pixels and of tiles along an input axis of the
-// given length.
+// outputs returns the number of output pixels along an axis, given the input's length on that axis.
+// The `tiles` method returns the number of tiles that cover those pixels.
 func (c Conv) outputs(axis int) int { return axis + 2*c.Padding - c.Kernel + 1 }
 func (c Conv) tiles(axis int) int   { return (c.outputs(axis) + c.step() - 1) / c.step() }
 

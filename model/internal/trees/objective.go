@@ -9,8 +9,9 @@ type Objective interface {
 	Outputs() int
 	// accepts reports whether a target is valid.
 	accepts(y float32) bool
-	// gradients writes the gradient and Hessian of each output of each row to d, in units of
-	// 1/fixedPointOne and 1/hessianUnit. Gradients are within ±maxGradient.
+	// gradients computes the gradient and Hessian of each output of each row, and writes them to d
+	// as fixed-point numbers. Gradients are scaled by fixedPointOne, and Hessians by hessianUnit.
+	// Before scaling, gradients are within ±maxGradient.
 	gradients(outputs, y []float32, d []gradPair)
 	hessianUnit() float64
 	// maxMagnitude returns upper bounds on the absolute gradient and Hessian of one output of one
@@ -23,11 +24,11 @@ type Objective interface {
 	// droppedBits returns how many low bits of a gradient and of a Hessian are rounded away in
 	// low-precision histograms (see Ensemble.Coarse).
 	droppedBits() (g, h uint)
-	// base writes the best constant prediction to leaf, given the gradient sums of all rows when
-	// every output is 0.
+	// base computes the best constant prediction, and writes it to `leaf`. `all` holds the gradient
+	// sums of all rows, computed with every output set to 0.
 	base(all []gradSums, leaf []float64)
-	// step converts the Newton steps in leaf to leaf values, in place, by clipping them and
-	// applying the learning rate.
+	// step converts the Newton steps in `leaf` to leaf values, in place. It clips them and applies
+	// the learning rate.
 	step(leaf []float64, rate float64)
 }
 

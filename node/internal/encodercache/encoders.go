@@ -38,8 +38,8 @@ type Deps struct {
 	// Reserve charges an encoder's working memory to the node's memory budget, or returns an error
 	// if it does not fit. Reserving 0 bytes frees the reservation. Reserve may be nil.
 	Reserve func(digest string, bytes int64) error
-	// Lanes is the maximum number of texts that are encoded concurrently for predictions. Values
-	// below 1 mean 1. All other encoding work has a separate limit of the same size.
+	// Lanes is the maximum number of texts that are encoded concurrently for predictions. Encoding
+	// for other purposes may use the same number again. Values below 1 mean 1.
 	Lanes int
 	Now   func() time.Time
 	Log   *slog.Logger
@@ -155,8 +155,8 @@ func (k *Cache) entry(digest string) *entry {
 	return k.entries[digest]
 }
 
-// Want replaces the set of encoders that a job or release needs. Run downloads any that are
-// missing.
+// Want sets the encoders that a job or release needs, replacing its earlier list. Cache.Run
+// downloads any that are missing.
 func (k *Cache) Want(by Owner, digests ...string) {
 	digests = slices.DeleteFunc(slices.Clone(digests), func(d string) bool { return !isDigest(d) })
 	k.mu.Lock()
@@ -265,8 +265,8 @@ type Status struct {
 	Fetched int64  `json:"fetched"` // bytes downloaded so far
 	Ready   bool   `json:"ready"`   // the download is complete
 	Mapped  bool   `json:"mapped"`  // the weights are memory-mapped
-	// For lists the jobs and releases that need the encoder. If it is empty, the encoder will be
-	// removed soon.
+	// The `For` field lists the jobs and releases that need the encoder. If there are none, the
+	// encoder will be removed soon.
 	For     []Owner `json:"for,omitempty"`
 	Trouble string  `json:"trouble,omitempty"` // error of the last download
 }

@@ -81,8 +81,8 @@ func parseSize(text string) (int64, error) {
 // SoftLimit returns the Go runtime memory limit that keeps the process within the budget.
 func (b Budget) SoftLimit() int64 { return b.Memory - nonGoMemory }
 
-// forRows returns the maximum memory for rows and examples. Rounds, which run one at a time, get
-// three quarters of it. Model comparisons, which may run concurrently with a round, get the rest.
+// forRows returns the maximum memory for rows and examples. Three quarters of this memory is for
+// the current round. The rest is for model comparisons, which may run at the same time as a round.
 func (b Budget) forRows() int64 { return (b.Memory - programMemory) / 8 * 5 }
 
 // ForPersonalization returns the maximum memory for training a personal model.
@@ -98,9 +98,9 @@ type MemoryError struct {
 
 func (e *MemoryError) Error() string { return e.text }
 
-// memoryError returns the error for work that does not fit in memory. The what argument describes
-// the work, and need is its size in bytes. The enough argument is the smallest budget that would
-// suffice. The otherwise argument suggests a fix other than raising the budget.
+// memoryError returns the error for work that does not fit in memory. `what` describes the work,
+// and `need` is its size in bytes. `enough` is the smallest budget that would suffice. `otherwise`
+// suggests a fix other than raising the budget.
 func (b Budget) memoryError(what string, need, enough int64, otherwise string) *MemoryError {
 	if !b.Explicit {
 		return &MemoryError{text: fmt.Sprintf("%s: about %s needed, which is too much for this "+
@@ -125,9 +125,12 @@ func (b Budget) rowsBeside(models int64) int64 {
 	return min(b.forRows(), minRowMemory+max(b.forModels()-models, 0))
 }
 
-// checkModel returns an error if work on a model does not fit in the budget. The three sizes are
-// the memory that the work needs (bytes), the memory of updates that are waiting to be masked
-// (held), and the memory of the served models (served).
+// checkModel returns an error if work on a model does not fit in the memory budget. It adds up
+// three sizes:
+//
+//   - `bytes` is the memory that the work needs.
+//   - `held` is the memory of the updates that are waiting to be masked.
+//   - `served` is the memory of the models that the node serves.
 func (b Budget) checkModel(bytes, held, served int64) error {
 	what := "the model and its update"
 	bytes += held + served

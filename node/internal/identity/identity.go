@@ -131,14 +131,15 @@ func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err 
 	if id.Roots, err = openRoots(dir, id.Root, box, log); err != nil {
 		return err
 	}
-	// If the root certificates are lost, treat the roster as lost too. The node would otherwise
-	// fall back to the root from its enrolment, which may have been replaced. Whoever holds that
-	// old key could then sign a record of a restore from backup, and so replace the roster.
+	// If the saved root certificates are lost, treat the roster as lost too. Otherwise the node
+	// would trust the root from its enrolment, which may since have been replaced. Whoever holds
+	// that old root key could then replace the roster, by signing a false record that the
+	// coordinators were restored from backup.
 	id.Roster.lost = cmp.Or(id.Roster.lost, id.Roots.lost)
 	return nil
 }
 
-// OpenClock initialises id.Clock. machine returns the time of the machine's clock.
+// OpenClock initialises id.Clock. The `machine` callback returns the system time.
 func (id *Identity) OpenClock(dir string, box *seal.Box, machine func() time.Time) error {
 	id.Clock = newClock(machine, Issued(id.Chain))
 	return id.Clock.persistIn(dir, box)

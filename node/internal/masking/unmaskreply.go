@@ -30,13 +30,13 @@ type unmaskReply struct {
 	prepared *secagg.Prepared
 }
 
-// sumOf returns the sumID under which a group's sum is recorded. The node never helps to unmask two
-// sums that have the same sumID.content but different survivors.
+// sumOf returns the sumID under which a group's sum is recorded. The id's `content` field
+// identifies the values that are summed. The node never helps to unmask two sums with the same
+// `content` but different survivors.
 //
-// If the job has fixed sets of nodes, all sums of its evaluations and statistics have the same
-// content. Otherwise, the content differs between the runs of a recurring job. Without that
-// difference, a run whose model is unchanged would look like a repeated sum, and one absent node
-// could end the job.
+// If the job has fixed sets, all sums of its evaluations and statistics have the same `content`.
+// Otherwise, each run of a recurring job has a different `content`. If it did not, a run with an
+// unchanged model would look like a repeated sum, and one absent node could end the job.
 func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {
@@ -90,8 +90,10 @@ func decodeReply(b []byte) (a *unmaskReply, err error) {
 }
 
 // saveReply saves the secret shares that the node will reveal to unmask a sum. It returns an error
-// if the node has already helped to unmask this round or a later one, or a sum of the same values
-// over different nodes.
+// if the node has already helped to unmask one of the following:
+//
+//   - This round, or a later one.
+//   - A sum of the same values over a different set of nodes.
 func (r *Records) saveReply(a *unmaskReply) error {
 	u, err := r.history(a.key.Job)
 	if err == nil {

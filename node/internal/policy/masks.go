@@ -100,8 +100,8 @@ func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Deman
 	m := p.Masks()
 	if p.pinned() && job.Noise == mechanism.SharedNoise {
 		// With shared noise, each member of a group adds only part of the noise. The node trusts
-		// only its pinned peers to do so, and therefore requires enough of them to meet the job's
-		// own settings.
+		// only its pinned peers to add their parts. The pinned peers alone must therefore satisfy
+		// the job's secure aggregation settings.
 		m = mechanism.MasksOf(job)
 	}
 	d.HideAmong, d.Colluders = m.HideAmong, m.Colluders
@@ -133,9 +133,9 @@ func (p Rules) AdmitMasks(job fedavg.Privacy, key ed25519.PublicKey) error {
 	return checkPeerCount(d)
 }
 
-// checkPeerCount returns an error if the node pins too few peers for any secure aggregation group
-// to satisfy its policy. Unpinned nodes cannot make up the difference. Each one is treated as a
-// colluder, and so raises the number of members that the group needs by one.
+// checkPeerCount returns an error if the node has so few pinned peers that no secure aggregation
+// group could satisfy its policy. Adding unpinned nodes to a group does not help. Each one is
+// treated as a colluder, so the group then needs one more member.
 func checkPeerCount(d secagg.Demand) error {
 	if need := d.HideAmong + d.Colluders - 1; d.Peers != nil && len(d.Peers) < need {
 		return Forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers lists "+

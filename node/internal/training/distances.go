@@ -14,8 +14,9 @@ import (
 // order: a full model first, followed by its variants.
 type comparer struct {
 	layout gate.Layout
-	// full and current hold the recorded predictions of the full model and of the model that is
-	// being evaluated. full is nil if the next model to finish is itself a full model.
+	// `full` holds the predictions of the full model, and `current` those of the model that is
+	// being evaluated. `full` is nil until the full model's evaluation has finished, and again
+	// after its last variant.
 	full, current *gate.Recorder
 	// distances holds, for each variant evaluated so far, how much its predictions differ from the
 	// full model's.
@@ -33,8 +34,9 @@ func (c *comparer) wrap(m *model.Model, p task.Predictor) task.Predictor {
 	return c.current
 }
 
-// next is called after a model has been evaluated. The predictions of a full model are kept as the
-// reference, and those of a variant are compared with that reference.
+// next is called after each model has been evaluated. If that model is a full model, its
+// predictions are kept as the reference. If it is a variant, its predictions are compared with the
+// reference.
 func (c *comparer) next() {
 	if c.full == nil {
 		c.full = c.current
@@ -48,8 +50,8 @@ func (c *comparer) next() {
 }
 
 // compare is like evaluateModel, but also compares a variant's predictions with those of the full
-// model. If reviewed is true, it also collects the model's concept drift statistics (see package
-// review). The model is then run twice, because those statistics read different rows in a different
+// model. If `reviewed` is true, it also collects the model's concept drift statistics (see package
+// review). The model is then run twice, because those statistics need different rows in a different
 // order.
 func (w *Trainer) compare(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, reviewed bool, r *reviewer,

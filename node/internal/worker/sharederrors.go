@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxShared limits how many trainer failures the node's status lists as having had their output
-// sent to the coordinators.
+// maxShared is the maximum number of entries in ErrorSharing.sent, the list of trainer failures
+// whose output was sent to the coordinators.
 const maxShared = 8
 
 // ErrorSharing controls whether the last output lines of a failed trainer are sent to the
@@ -57,10 +57,10 @@ func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, 
 	}
 }
 
-// filter is called before each poll with the queued messages about declined tasks. It removes the
-// trainer's output from them if the node may no longer send it. For example, a privacy officer may
-// have set an epsilon cap since a message was queued. Output that is still sent is recorded for the
-// node's status.
+// filter removes the trainer's output from the queued messages about declined tasks, if the node
+// may no longer send that output. For example, a privacy officer may have set an epsilon cap since
+// a message was queued. If sending is still allowed, filter records the output for the node's
+// status. It is called before each poll.
 func (l *ErrorSharing) filter(declined []*choirv1.Decline, now time.Time) {
 	for _, d := range declined {
 		switch {
@@ -80,8 +80,8 @@ func (l *ErrorSharing) filter(declined []*choirv1.Decline, now time.Time) {
 	}
 }
 
-// record adds a trainer failure to the list of those whose output was sent. Each attempt is listed
-// only once, even if several polls send its output.
+// record notes that the output of a failed trainer was sent to a coordinator. It ignores a failure
+// that is already recorded for the same round attempt.
 func (l *ErrorSharing) record(e SharedError) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

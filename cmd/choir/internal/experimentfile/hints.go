@@ -20,10 +20,10 @@ func WithJobKeys(text string) string {
 }
 
 // replaceFlags replaces each command-line flag in a message with the configuration key of the same
-// name in the given section. The assign function formats the text that precedes the key's value.
+// name in the given section. The `assign` callback formats that key so that a value can follow it.
 func replaceFlags(text, section string, assign func(key string) string) string {
-	// --as-is is the only one of these flags that takes no value, but its configuration key needs
-	// one.
+	// The flag --as-is takes no value, but the equivalent configuration key needs one. All other
+	// flags that are replaced here already have a value.
 	text = strings.ReplaceAll(text, "--as-is", "--as-is true")
 	return rowsFlag.ReplaceAllStringFunc(text, func(flag string) string {
 		return assign(section + strings.ReplaceAll(strings.Trim(flag, "- "), "-", "_"))

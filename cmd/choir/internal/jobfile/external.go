@@ -69,8 +69,8 @@ func (s *source) decideImport(
 	}
 }
 
-// withoutImport disables the variants of an external model and prints a note. The why argument
-// gives the reason and the fix.
+// withoutImport disables the variants of an external model and prints a note. `why` is the part of
+// the note that gives the reason and the fix.
 func (s *source) withoutImport(stderr io.Writer, why string) {
 	s.imported = false
 	fmt.Fprintf(stderr, "%s: releases will have no int8 or student variants because %s\n", s.path, why)

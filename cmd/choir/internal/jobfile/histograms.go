@@ -43,9 +43,9 @@ func isCoarse(spec *choirv1.JobSpec) bool {
 	return err == nil && settings.Compression.Histograms == family.CoarseHistograms
 }
 
-// keepHistograms is called when a job file updates an existing job (present). It keeps that job's
-// choice between exact and coarse histograms for tree models, unless the file sets another value or
-// disables the adaptive codec.
+// keepHistograms makes a job update keep the existing job's choice between exact and coarse
+// histograms for tree models. The choice is not kept if the job file sets another value or disables
+// the adaptive codec. `present` is the existing job's specification.
 func (s *Submission) keepHistograms(present *choirv1.JobSpec) {
 	s.coarseMayBeDefault = isCoarse(present)
 	// Coarse histograms are the default only for jobs with the adaptive codec. Set them explicitly,

@@ -22,16 +22,16 @@ type Row struct {
 
 // Format encodes rows and their predictions as text. It is not safe for concurrent use.
 type Format interface {
-	// Append appends the encoded rows to b, preceded by a header on the first call. The outputs
-	// argument holds the predictions for the rows that have no error. Its tensors must have the
-	// same names and widths in every call. The layout's encoding may change from ASCII to another
+	// Append appends the encoded rows to b, preceded by a header on the first call. `outputs` holds
+	// the predictions for the rows that have no error. Its tensors must have the same names and
+	// widths in every call. The character encoding in `layout` may change from ASCII to another
 	// encoding between calls.
 	Append(b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor) []byte
 }
 
-// New returns the output format for an input file with the given layout. The classes argument lists
-// the label's classes. The reserved argument lists names that prediction columns must not use, even
-// if the input file has no such columns.
+// New returns the output format for an input file with the given layout. `classes` lists the
+// label's classes. `reserved` lists names that prediction columns must not use, in addition to the
+// input file's column names.
 func New(layout dialects.Layout, asJSON bool, classes, reserved []string) Format {
 	taken := nameSet{}
 	for _, name := range slices.Concat(layout.Header, reserved) {

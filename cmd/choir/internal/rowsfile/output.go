@@ -85,9 +85,10 @@ type SchemaSource struct {
 	Flags        *Flags
 	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
-	// Owner is the name of the column that identifies each row's customer. It may also be NoOwner,
-	// or empty to detect the column. DraftShared uses it to infer a schema, and a user's own
-	// schema must agree with it.
+	// Owner is the name of the column that identifies each row's customer. NoOwner means that there
+	// is no such column, and "" means that the column is detected automatically. DraftShared uses
+	// this field to infer a schema. If the user supplies a schema, the schema must agree with this
+	// field.
 	Owner string
 	// Period optionally names a column that identifies a span of time, such as the year. An
 	// inferred schema ignores this column unless its values are times.

@@ -62,7 +62,7 @@ func (f *tableReader) fieldOf(column string) (int, error) {
 	return at, nil
 }
 
-// memberText returns the text of a column in a JSON object. names holds the column's name and
+// memberText returns the text of a column in a JSON object. `names` holds the column's name and its
 // aliases.
 func memberText(object map[string]any, names []string) (text string) {
 	for _, key := range names {

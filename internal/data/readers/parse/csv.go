@@ -50,8 +50,8 @@ func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*t
 	}
 	f := &tableReader{rowReader: newRowReader(name, s, p)}
 	f.table, f.locator = t, t.Locator()
-	// Spreadsheets use ; as the separator in locales with a decimal comma, where a point may be a
-	// thousands separator.
+	// A semicolon between fields suggests a locale with a decimal comma. In such locales, a point
+	// in a number may be a thousands separator.
 	f.fields.pointsMayGroup = t.Separator == ';'
 	normalizeCase(t.Header, s)
 	err = f.matchHeader(t.Header)

@@ -39,8 +39,8 @@ type Parser struct {
 // Decoder opens files with typed cells, such as Parquet files and workbooks. It is an interface so
 // that programs that only read text formats do not link the decoders.
 type Decoder interface {
-	// Detects reports whether the decoder supports a file that starts with head. Eight bytes are
-	// enough.
+	// Detects reports whether the decoder supports a file, given the file's first bytes. Eight
+	// bytes are enough.
 	Detects(head []byte) bool
 	Open(file grid.File, o DecodeOptions) (*TypedFile, error)
 }
@@ -65,7 +65,7 @@ type TypedFile struct {
 	OnlySheet bool   // true if no other sheet contains data
 
 	Columns []grid.Column // nil for a workbook, whose header is one of its rows
-	Folder  Folder        // nil for a single file
+	Folder  Folder        // nil unless the input is a directory
 }
 
 // Folder is a directory of Parquet files (its parts). Lines are numbered consecutively across all
@@ -76,6 +76,7 @@ type Folder interface {
 	Place(line int) (part string, own int)
 	// ColumnsAt returns the indexes of the columns that are present in the part containing line.
 	ColumnsAt(line int) []int
-	// FirstLines returns the first line number of each non-empty part.
+	// FirstLines returns the line number at which each non-empty Parquet file of the directory
+	// starts.
 	FirstLines() []int
 }

@@ -30,7 +30,8 @@ const (
 	maxBlockValues = 16 << 10
 )
 
-// rowsInBlock returns the maximum number of rows in a block whose rows have width values each.
+// rowsInBlock returns the maximum number of rows in a block. `width` is the number of values per
+// row.
 func rowsInBlock(width int) int { return max(1, min(MaxBlockRows, maxBlockValues/width)) }
 
 // partCodes lists the splits. A block stores each row's split as an index into this list. The empty
@@ -162,9 +163,9 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 	return r.Close()
 }
 
-// readValues decodes the next column, image or text of a block, and stores it in each row starting
-// at the given index (place). An image or a text occupies several values of a row. readValues
-// returns the number of values that it stored per row, which is between 1 and limit.
+// readValues decodes the next column of a block, and stores it in each row starting at index
+// `place`. It returns the number of values stored per row, which is between 1 and `limit`. An image
+// or a text can occupy several values.
 func (b *Batch) readValues(r *canon.Reader, place, limit int) int {
 	form := r.Uint()
 	switch form {
@@ -199,7 +200,7 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 	}
 }
 
-// readColumn decodes n numbers whose encoding is given by the form argument. It stores number i at
+// readColumn decodes a column of n numbers in the given encoding (`form`). It stores number i at
 // into[i*step].
 func readColumn(r *canon.Reader, form uint64, into []float64, n, step int) {
 	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64},
@@ -273,7 +274,8 @@ func (b *Batch) appendPixels(out []byte, from, to int) []byte {
 }
 
 // readPixels decodes one image per row from the formPixels encoding, and stores it at row[from:].
-// It returns the number of values stored per row, which must be between 1 and limit.
+// It returns the number of values that an image occupies in a row. Decoding fails unless that
+// number is between 1 and `limit`.
 func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
 	n := int(min(r.Uint(), math.MaxInt32))
 	if n < 1 || n > limit || n > b.width-from {

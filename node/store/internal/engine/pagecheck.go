@@ -253,8 +253,8 @@ func keyOf(p []byte, i, offset int) ([]byte, error) {
 	return p[at:end], nil
 }
 
-// valueOf returns the value of element i of leaf page p. The key argument is the length of the
-// element's key.
+// valueOf returns the value of element i of leaf page p. `key` is the length of the element's key,
+// in bytes.
 func valueOf(p []byte, i, key int) ([]byte, error) {
 	e := pageHeader + pageElement*i
 	at := uint64(e) + uint64(binary.NativeEndian.Uint32(p[e+4:])) + uint64(key)

@@ -14,11 +14,11 @@ import (
 // version of choir does not recognise the value's name.
 type value struct {
 	name string
-	// id forms the bbolt key under which the value is stored. The name cannot be used for this,
-	// because bbolt keys are not encrypted and would reveal it.
+	// `id` forms the bbolt key under which the value is stored. The value's name is not used as the
+	// key, because bbolt keys are not encrypted.
 	id uint64
-	// inline holds the data of a small value. The data of a larger value is in a separate blob
-	// (body).
+	// `inline` holds the data of a small value. The data of a larger value is in a separate blob,
+	// which `body` refers to.
 	inline []byte
 	body   blob
 }
@@ -118,8 +118,8 @@ func (tx *Tx) PutValue(name string, b []byte) (err error) {
 			maxValue)
 	}
 	v := &value{name: name, id: tx.db.lastBlob.Add(1)}
-	// Small values are stored directly in their directory entry instead of in a blob. So are row
-	// layouts of any size, because reading any block may need them.
+	// Store a small value inline instead of in a separate blob. Also store every row layout inline,
+	// whatever its size, because any block may need that layout to be decoded.
 	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) {
 		v.inline = bytes.Clone(b)
 	} else if v.body, err = tx.stage(b); err != nil {
