@@ -5,11 +5,13 @@ import (
 	"slices"
 )
 
-// CentredClipping starts from the previous round's result. It clips the difference between each
-// vector and that result to a radius, and moves by the mean of the clipped differences (Karimireddy
-// et al. 2021, "Learning from History for Byzantine Robust Optimization", Algorithm 2). The paper
-// uses a fixed radius. Here a radius of 0 selects the median norm of the differences, which adapts
-// as training progresses and cannot be controlled by a minority of the nodes. Weights are ignored.
+// CentredClipping is a robust aggregator that uses the previous round's result as a centre. It
+// clips each vector's difference from the centre to a maximum norm (the radius), and moves the
+// centre by the mean of the clipped differences. Weights are ignored. See Karimireddy et al. 2021,
+// "Learning from History for Byzantine Robust Optimization", Algorithm 2.
+//
+// The paper uses a fixed radius. Here a radius of 0 selects the median norm of the differences. The
+// median adapts as training progresses, and a minority of the nodes cannot control it.
 type CentredClipping struct {
 	F          int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
 	Radius     float64 // τ, in grid units; 0 selects the median norm of the differences

@@ -56,8 +56,9 @@ func (f FedNova) Server(r *Round) error {
 	return nil
 }
 
-// Check rejects optimisers without a known ‖a‖₁. It also rejects clipping, because the norm of a
-// normalised delta does not reflect how far a node's model moved.
+// Check rejects optimisers for which the effective number of local steps (‖a‖₁) is unknown. It also
+// rejects clipping, because the norm of a normalised delta does not reflect how far a node's model
+// moved.
 func (f FedNova) Check(a *Algorithm) error {
 	return cmp.Or(a.checkLocalOptimiser(f.Mu), a.checkUnclipped("fednova"))
 }

@@ -9,11 +9,13 @@ import (
 	"choir.example/model"
 )
 
-// Running statistics, such as those of BatchNorm, are measured rather than learnt. If they were
-// part of the delta, server momentum could make variances negative, and a small server learning
-// rate or a narrow grid would make them lag far behind the weights. Their delta therefore stays
-// zero, and nodes send their values as scalars, after the strategy's scalars. Scalars have high
-// precision and a wide range, and their mean or median always lies between the nodes' values.
+// Running statistics, such as those of BatchNorm, are measured rather than learnt. Sending them in
+// the model delta could distort them. Server momentum could make variances negative. A small server
+// learning rate or a narrow quantisation grid would make them lag far behind the weights.
+//
+// Nodes therefore leave their delta at zero, and append their values to the update's list of
+// scalars. Scalars have high precision and a wide range, and their mean or median always lies
+// between the nodes' values.
 
 // FitTo adapts the settings to an external model that has running statistics, such as those of
 // BatchNorm. If the strategy or the compression would distort these statistics, FitTo sets
@@ -30,9 +32,9 @@ func (s *Settings) FitTo(e *model.External) error {
 	case len(running) == 0 || averages && grid.Range == defaults.Range && grid.Bits == defaults.Bits:
 	case s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff":
 		s.Running = running
-	// The running statistics cannot be sent separately here, but it is safe to send them as part of
-	// the delta. The strategy only averages them, and the quantisation grid's range covers 1, the
-	// initial value of a variance.
+	// The running statistics cannot be sent separately here, but they can safely be sent in the
+	// delta. The strategy only averages them, and the quantisation grid is wide enough for a
+	// variance's initial value of 1.
 	case averages && grid.Range >= 1 && grid.Codec == "":
 	case s.Privacy.Clip != 0:
 		return setting.Errorf("privacy.clip", " cannot be combined with this strategy or compression: "+

@@ -76,8 +76,8 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 	return m, nil
 }
 
-// warn calls the given function to look for warnings, and passes each one to the Warn callback. If
-// Warn is nil, it skips the search, which may read the whole file again.
+// warn calls `find` to look for warnings, and passes each warning to the from.Warn callback. If
+// that callback is nil, `find` is not called, because it may read the whole file again.
 func (from ONNXSource) warn(find func() []string) {
 	if from.Warn == nil {
 		return

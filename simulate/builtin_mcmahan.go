@@ -69,8 +69,8 @@ func batchName(batch int) string {
 }
 
 // mnistBuiltins returns the MNIST experiments. Their reference result is the published number of
-// rounds to reach 97 % accuracy. The learning rates are our own choice, because the paper tunes
-// them for each cell but does not list the search grid.
+// rounds to reach 97 % accuracy. The learning rates are our own choice, because McMahan et al. tune
+// them for each experiment but do not list the values that they tried.
 func mnistBuiltins(kind string) (all []Builtin) {
 	published := map[string][4]int{"iid": {87, 77, 75, 70}, "shards": {664, 619, 443, 380}}[kind]
 	rate := map[string]float64{"iid": .1, "shards": .05}[kind]

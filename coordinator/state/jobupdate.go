@@ -156,8 +156,8 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	return nil
 }
 
-// checkUpdate returns an error if the job cannot be updated to the new terms. The was argument
-// holds the current terms, and is nil if the audit log has none for the job.
+// checkUpdate returns an error if the job cannot be updated to the new job terms. `was` holds the
+// current terms. It is nil if the audit log has no terms for the job.
 func (j *Job) checkUpdate(was, terms *audit.JobTerms) error {
 	switch spec := j.MustSpec(); {
 	case j.Final != "":
@@ -195,9 +195,8 @@ func (s *State) termsOf(job string) (terms *audit.JobTerms) {
 }
 
 // termsNamed returns the digest of the job terms against which an officer's decision is checked. A
-// job with pending new settings has two versions of its terms, and the decision may refer to
-// either. termsNamed returns the pending terms if the decision refers to them, and the current
-// terms otherwise.
+// job with pending new settings has both current and pending terms. The pending terms are used if
+// the decision refers to them, and the current terms otherwise.
 func (j *Job) termsNamed(d *audit.Decision) Digest {
 	if j.Update != nil && d.Terms == j.Update.Terms {
 		return d.Terms
@@ -214,9 +213,9 @@ func (j *Job) applyDecisionToUpdate(d *audit.Decision) {
 	}
 }
 
-// interruptForUpdate is called when an operator continues a job. If the job stopped in the middle
-// of a run and has pending new settings, it lets those settings take effect without waiting for the
-// run to finish.
+// interruptForUpdate is called when an operator continues a job. The job may have stopped in the
+// middle of a run while new settings were pending. Those settings then take effect without waiting
+// for the run to finish.
 func (j *Job) interruptForUpdate() {
 	if j.Update != nil && j.Wakes == 0 {
 		u := *j.Update
@@ -304,14 +303,14 @@ func (j *Job) lastClosed() *Round {
 	return nil
 }
 
-// UpdateNeedsPlan reports whether the first run with a job's pending new settings needs a run plan
-// (review.Plan). A plan is needed for two purposes. It makes nodes discard their local state of the
-// old strategy, and it lets round numbers continue after an unfinished run. Only nodes with
+// UpdateNeedsPlan reports whether a job needs a run plan (review.Plan) for the first run after its
+// pending new settings take effect. A plan makes nodes discard the local state that they kept for
+// the old strategy. It also lets round numbers continue after an unfinished run. Only nodes with
 // protocol version 4 or later support plans.
 func (j *Job) UpdateNeedsPlan() bool {
 	var was, now struct{ Strategy, Compression json.RawMessage }
-	// Decoding errors are ignored. The fields then stay empty, and differ from any that are set in
-	// the other specification.
+	// Decoding errors are ignored. An error leaves the fields empty, so they count as changed if
+	// the other specification sets them.
 	_ = json.Unmarshal(j.MustSpec().Algorithm, &was)
 	_ = json.Unmarshal(j.Update.MustSpec().Algorithm, &now)
 	return j.Wakes == 0 || j.Update.Reshapes || !bytes.Equal(was.Strategy, now.Strategy) ||
@@ -322,8 +321,8 @@ func (j *Job) UpdateNeedsPlan() bool {
 // the leader can propose it.
 const actionUpdate = "update"
 
-// BeginUpdate returns the command that applies a job's pending update and makes its next run due.
-// The time argument is the leader's clock in Unix milliseconds.
+// BeginUpdate returns the command that applies a job's pending new settings and makes the job's
+// next run due. `time` is the leader's current time in Unix milliseconds.
 func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: job, Action: actionUpdate, TimeMs: time, Term: term,

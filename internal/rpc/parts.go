@@ -26,9 +26,9 @@ func Parts(t *choirv1.Task) []*choirv1.Task {
 	return []*choirv1.Task{{Job: t.Job}, {Keys: t.Keys}}
 }
 
-// OmitParts shrinks a task by removing the job specification and the keys if the node has already
-// cached them. The argument "known" lists the digests of what the node has cached. OmitParts
-// returns the digests of the parts that it removed.
+// OmitParts shrinks a task by removing the job specification and the encryption keys if the node
+// has already cached them. `known` lists the digests of the node's cached parts. OmitParts returns
+// the digests of the parts that it removed.
 func OmitParts(t *choirv1.Task, known [][]byte) (omitted [][]byte) {
 	if known = known[:min(len(known), MaxKnown)]; len(known) == 0 {
 		return nil

@@ -110,7 +110,8 @@ func (l Log) Append(record []byte) Log {
 	return l
 }
 
-// stored returns the hashes that appending record adds to the tree.
+// stored returns the hashes that would be added to the Merkle tree if `record` were appended to the
+// log.
 func (l Log) stored(record []byte) []tlog.Hash {
 	n := int64(l.records.len())
 	stored, err := tlog.StoredHashes(n, record, l)
@@ -147,7 +148,7 @@ func (l Log) Root() [32]byte {
 	return root
 }
 
-// RootAt returns the Merkle root of the first size records.
+// RootAt returns the Merkle root that the log had when it contained `size` records.
 func (l Log) RootAt(size uint64) ([32]byte, error) {
 	if size > l.Size() {
 		return [32]byte{}, fmt.Errorf("cannot compute the root of %d records: the log has only %d",

@@ -51,8 +51,8 @@ func normalTails(z float64) tails {
 }
 
 // until returns the probability that a random variable lies between two points, and a bound on the
-// round-off error of that probability. t holds the tail probabilities at the lower point, and next
-// holds those at the higher point.
+// round-off error of that probability. The tail probabilities at the lower point are in `t`, and
+// those at the higher point are in `next`.
 func (t tails) until(next tails) (mass, allowance float64) {
 	if next.below < t.above && t.below < t.above {
 		return max(next.below-t.below, 0), next.below * roundOffMargin

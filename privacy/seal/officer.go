@@ -28,9 +28,9 @@ func admissionMessage(cluster string, key, replaces [32]byte, name string) []byt
 	return w.Buf
 }
 
-// AdmitOfficer signs a statement that makes the holder of a key a privacy officer. The key argument
-// is that key's fingerprint. If the replaces argument is not zero, it is the fingerprint of an
-// earlier officer key, which the statement retires.
+// AdmitOfficer signs a statement that makes someone a privacy officer. `key` is the fingerprint of
+// the new officer's key. If `replaces` is not zero, the statement also retires the officer key with
+// that fingerprint.
 func (r *Root) AdmitOfficer(key, replaces [32]byte, name string) []byte {
 	return Sign(r.key, domainOfficer, admissionMessage(r.cert.Subject.CommonName, key, replaces, name))
 }

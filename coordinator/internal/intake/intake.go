@@ -87,10 +87,11 @@ func Open(cfg Config) (*Intake, error) {
 		budget: plaintextBudget{limit: maxPlaintextBytes}}, nil
 }
 
-// Receive reads the rest of a node's upload after the header h, and verifies the update. The queue
-// argument is a semaphore that limits the number of updates in progress. The update stays on disk
-// until it can acquire the semaphore, and holds it until Update.Release is called. A *RefusedError
-// means that the node is at fault.
+// Receive reads the rest of a node's upload after the header h, and verifies the update. A
+// *RefusedError means that the node is at fault.
+//
+// The semaphore `queue` limits the number of updates in progress. The update stays on disk until a
+// slot is free, and then occupies that slot until Update.Release is called.
 func (in *Intake) Receive(
 	stream choirv1.Nodes_UploadServer, h *choirv1.UploadHeader, node string, r Round, queue Slots,
 ) (*Update, error) {

@@ -21,7 +21,8 @@ type taskProgress struct {
 	received uint64
 }
 
-// begin resets the progress if key names a different attempt than the last one.
+// begin resets the recorded progress if `key` identifies a different attempt from the one recorded
+// so far.
 func (t *taskProgress) begin(key *choirv1.RoundKey, now time.Time) {
 	if t.last == nil || attempt.Of(t.last.Key) != attempt.Of(key) {
 		own := &choirv1.RoundKey{Job: printable(key.GetJob()), Round: key.GetRound(),
@@ -91,11 +92,11 @@ func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
 const maxSlowNodes = 16
 
 // Slow lists the nodes that an attempt is still waiting for, starting with the node that has made
-// the least progress. The list has at most maxSlowNodes entries, and the second result is the total
+// the least progress. The list has at most maxSlowNodes entries. The second result is the total
 // number of such nodes.
 //
-// The open argument is how long the attempt has been open. The silent argument lists the invited
-// nodes that have not responded; Slow modifies that slice.
+// `open` is the time since the attempt opened. `silent` lists the invited nodes that have not
+// responded. The method modifies that slice.
 func (p *Tracker) Slow(
 	ctx context.Context, s *state.State, id attempt.ID, open time.Duration, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {

@@ -63,9 +63,9 @@ func (p *responseTimes) recordTimeout(step timedStep, nodes []string, waited tim
 	}
 }
 
-// waitLimit returns how long after its opening a round waits for the given nodes. This is
-// waitFactor times the slowest node's last response time, capped at the given duration. If any
-// node's response time is unknown, it returns the full duration.
+// waitLimit returns how long a round waits for the given nodes, measured from when the round
+// opened. The limit is the slowest node's last response time multiplied by waitFactor, but at most
+// `duration`. If any node's response time is unknown, the limit is `duration`.
 func (p *responseTimes) waitLimit(
 	step timedStep, nodes []string, duration time.Duration,
 ) time.Duration {

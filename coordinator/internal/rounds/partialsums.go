@@ -69,8 +69,8 @@ func (p *PartialSums) Add(key attempt.ID, batch state.Digest, one PartialSum) {
 }
 
 // empty returns an empty sum for the next batch of updates. If allocating one would exceed the
-// memory limit, it removes a sum from the cache and reuses its memory. The leader must later read
-// the batch of that sum from the blob store.
+// memory limit, it evicts a cached sum and reuses that sum's memory. The leader then has to read
+// the evicted sum's batch from the blob store.
 func (p *PartialSums) empty(key attempt.ID, adder updatecodec.Adder) updatecodec.Sum {
 	if sum := p.evict(key, adder.SumBytes()); sum != nil {
 		sum.Clear()
@@ -109,9 +109,9 @@ func (p *PartialSums) Take(key attempt.ID) map[state.Digest]PartialSum {
 	return known.batches
 }
 
-// takeLocalSums removes and returns the cached batch sums of an attempt that accepts no more
-// updates. For a large model, only one sum may fit in memory. takeLocalSums then first waits until
-// the attempt's Collector has finished with that sum.
+// takeLocalSums removes an attempt's batch sums from the cache and returns them. The attempt must
+// no longer accept updates. With a large model, the cache may have room for only one sum. In that
+// case, takeLocalSums first waits until the attempt's Collector has finished using that sum.
 func (rs *Rounds) takeLocalSums(ctx context.Context, key attempt.ID) map[state.Digest]PartialSum {
 	rs.mu.Lock()
 	k := rs.collectors[key]

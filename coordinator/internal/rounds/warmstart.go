@@ -119,9 +119,8 @@ func (rs *Rounds) startExternal(ctx context.Context, spec *choirv1.JobSpec, m *m
 }
 
 // startFrom checks that m is compatible with a job, and stores it as the job's starting model. The
-// last two arguments are used only in error messages. The named argument describes m, as in "the
-// model file". The architecture argument is an optional hint about the architecture that the job
-// should use.
+// last two arguments are used only in error messages. `named` describes m, as in "the model file".
+// `architecture` is an optional hint about the architecture that the job should use.
 func (rs *Rounds) startFrom(
 	ctx context.Context, spec *choirv1.JobSpec, m *model.Model, named, architecture string,
 ) error {
@@ -167,9 +166,9 @@ func requireProtocolFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	}
 }
 
-// checkImported applies to a job whose external model is run with choir's built-in layers, so that
-// its releases can have variants. It returns an error if the starting model cannot be converted to
-// those layers.
+// checkImported returns an error if the starting model cannot be converted to choir's built-in
+// layers. The check applies only if the job has an external model and requests release variants,
+// which need this conversion.
 func (p *ParsedJob) checkImported(first *model.Model) error {
 	if !p.spec.Imported {
 		return nil

@@ -41,7 +41,8 @@ func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
 	})
 }
 
-// object parses one JSON object completely and then adds its values to the profiles.
+// object parses one JSON object and adds its values to the column profiles. It adds nothing unless
+// the whole object can be parsed.
 func (d *drafter) object(text []byte) error {
 	names, values, err := parse.Members(text)
 	if err != nil {

@@ -50,8 +50,8 @@ func (f Format) Detect(r io.Reader) (Format, io.Reader) {
 	return FormatCSV, r
 }
 
-// Read reads a file in format f and passes every row to the callback. If f is empty, the format is
-// detected. The CSV argument holds the format options.
+// Read reads a file in format f and calls `each` for every row. If f is empty, the format is
+// detected. `how` holds the parsing options.
 func (f Format) Read(
 	r io.Reader, name string, s *schemas.Schema, how CSV,
 	each func(line int, row schemas.Row) error,
@@ -59,8 +59,7 @@ func (f Format) Read(
 	return f.read(r, name, s, NewParser(how), each)
 }
 
-// ReadForScoring is like Read for batch prediction: it reads the input rows for a model with the
-// schema s.
+// ReadForScoring is like Read, but reads input rows for batch prediction. s is the model's schema.
 func (f Format) ReadForScoring(
 	r io.Reader, name string, s *schemas.Schema, how CSV, scoring *Scoring,
 	each func(line int, row schemas.Row) error,

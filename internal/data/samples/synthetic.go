@@ -9,16 +9,16 @@ import (
 )
 
 // FedProxSynthetic generates the data set Synthetic(alpha, beta) of Li et al. 2020, "Federated
-// Optimization in Heterogeneous Networks", §5.1, as implemented in the paper's repository. There
-// are 30 devices with lognormal(4, 2) + 50 examples each. An example has 60 features, where feature
-// j has variance j^-1.2 around the device's mean. Its class, one of 10, is assigned by the device's
-// linear model. alpha is the standard deviation between the devices' models, and beta is the
-// standard deviation between their means. If iid is true, all devices share one model and have mean
-// 0. The last tenth of each device's examples, rounded up, is used for testing. owners holds the
-// device of each training example.
+// Optimization in Heterogeneous Networks", §5.1, as implemented in the paper's repository.
 //
-// The procedure follows the paper, but the random numbers depend on seed and differ from those of
-// other implementations.
+// There are 30 devices with lognormal(4, 2) + 50 examples each. An example has 60 features, and
+// feature j has variance j^-1.2 around the device's mean. The device's linear model assigns the
+// example to one of 10 classes. The last tenth of each device's examples, rounded up, is used for
+// testing. The result `owners` holds the device of each training example.
+//
+// `alpha` is the standard deviation between the devices' models, and `beta` is the standard
+// deviation between their feature means. If `iid` is true, all devices share one model and have
+// mean 0. The random numbers depend on `seed` and differ from those of other implementations.
 func FedProxSynthetic(
 	alpha, beta float64, iid bool, seed uint64,
 ) (train, test datasets.Set, owners []int32, err error) {
@@ -61,7 +61,8 @@ type linearModel struct {
 	biases  [syntheticClasses]float64
 }
 
-// drawLinear draws weights and biases around a mean.
+// drawLinear returns a random linear model. Its weights and biases are normally distributed, with
+// the given mean and standard deviation 1.
 func drawLinear(mean float64, rng *rand.Rand) *linearModel {
 	m := &linearModel{}
 	for c := range m.weights {
@@ -93,8 +94,8 @@ func (m *linearModel) example(mean []float64, rng *rand.Rand) (x []float32, clas
 
 // Blobs generates examples for tests and quick experiments. Each class is a Gaussian cluster with
 // standard deviation 1. The coordinates of the cluster centres are drawn from a normal distribution
-// whose standard deviation is the argument named apart. Examples cycle through the classes. All
-// sizes must be at least 1, and there must be at least two classes.
+// with standard deviation `apart`. Examples cycle through the classes. All sizes must be at least
+// 1, and there must be at least two classes.
 func Blobs(examples, features, classes int, apart float64, seed uint64) (datasets.Set, error) {
 	if examples < 1 || features < 1 || classes < 2 || classes > maxClasses ||
 		examples > 1<<30/features || !(apart >= 0 && apart <= 1e6) {

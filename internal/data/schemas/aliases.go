@@ -7,9 +7,9 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// WithoutGrowth returns a copy of s without Grow and column aliases. These settings apply only to
-// tables and imports, and older versions of choir cannot parse them. It returns s itself if s has
-// neither.
+// WithoutGrowth returns a copy of s without the Schema.Grow setting and without column aliases.
+// These settings apply only to tables and imports, and older versions of choir cannot parse them.
+// If s uses neither setting, the result is s itself.
 func WithoutGrowth(s *Schema) *Schema {
 	if !s.Grow && !slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Aliases != nil }) {
 		return s
@@ -22,9 +22,9 @@ func WithoutGrowth(s *Schema) *Schema {
 	return &out
 }
 
-// files holds the import settings of a table's schema that are removed from a job's schema. The
-// job's schema keeps them here so that it can still read the same data files as the table. They are
-// not serialised.
+// files holds the import settings that are removed when a job's schema is derived from a table's
+// schema. Keeping them here lets the job's schema still read the table's data files. They are not
+// serialised.
 type files struct {
 	grow    bool
 	aliases map[string][]string // keyed by column name

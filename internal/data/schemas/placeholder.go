@@ -15,7 +15,7 @@ const placeholderMark = "\ufdd0"
 // not move. Placeholders are never shown to users.
 func Placeholder(n int) string { return placeholderMark + strconv.Itoa(n) }
 
-// IsPlaceholder reports whether a word is a placeholder.
+// IsPlaceholder reports whether `word` stands in for a removed category or id; see Placeholder.
 func IsPlaceholder(word string) bool { return strings.HasPrefix(word, placeholderMark) }
 
 // WithoutPlaceholders returns a copy of words without placeholders. It returns words itself if

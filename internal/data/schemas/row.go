@@ -75,9 +75,9 @@ func (c *Column) check(values []float64, label bool) error {
 	return c.checkValue(values[0], label)
 }
 
-// checkIDs returns an error if an id is invalid or if there is padding (0) between the ids. For a
-// text, front is true and the ids must come before the padding. For a sequence, they must come
-// after it.
+// checkIDs returns an error if an id is invalid or if padding (0) is in the wrong place. If `front`
+// is true, as for a text, the ids must come before the padding. Otherwise, as for a sequence, they
+// must come after it.
 func (c *Column) checkIDs(values []float64, top int, front bool) error {
 	used := 0
 	for _, x := range values {
@@ -195,8 +195,8 @@ func (s *Schema) WithLabel(r Row, v any) (Row, error) {
 	return r, nil
 }
 
-// fromInput converts a decoded JSON value from a request or file, and writes the column's values to
-// into.
+// fromInput converts v, a decoded JSON value from a request or file, to the column's representation
+// in a Row. It writes the result to the slice `into`.
 func (c *Column) fromInput(v any, into []float64) error {
 	switch x := v.(type) {
 	case nil:
@@ -222,7 +222,8 @@ func (c *Column) fromInput(v any, into []float64) error {
 	return fmt.Errorf("expected a number, string or boolean")
 }
 
-// fromFloat converts a number and writes the column's values to into.
+// fromFloat converts the number x to the column's representation in a Row. It writes the result to
+// the slice `into`.
 func (c *Column) fromFloat(x float64, into []float64) (err error) {
 	if c.Kind != Key {
 		into[0], err = c.fromNumber(x)

@@ -14,8 +14,9 @@ import (
 // ones. All sums are in units of 1/boundedGrid.
 type Bounded struct {
 	Sums []int64
-	// Moments and Shares are two subsets of Sums that are clipped separately. Moments covers the
-	// sums of values and of squares, and Shares covers the counts. All other sums are 0.
+	// These two subsets of the Sums field are clipped separately. `Moments` covers the sums of
+	// values and the sums of squares. `Shares` covers the counts. Entries outside both subsets are
+	// 0.
 	Moments, Shares BoundedPart
 }
 
@@ -86,10 +87,10 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 			}
 		}
 	})
-	// Choose the clipping norms. The norm for Moments (sums and sums of squares) is well below the
-	// worst case. Few numbers are near the top of their range, so clipping them costs less accuracy
-	// than the extra noise for a larger norm would. The norm for Shares (counts) is the worst case,
-	// in which a row contributes 1 per column.
+	// Choose the clipping norms. For b.Moments (sums and sums of squares), the norm is well below
+	// the worst case. A larger norm would need more noise, which costs more accuracy than clipping
+	// the few values near the top of their range. For b.Shares (counts), the norm is the worst
+	// case, in which a row contributes 1 per column.
 	norm := max(1.5, math.Sqrt(moments)/3)
 	if vectors > 0 { // Each text embedding has unit length, so it adds 1 to the squared norm.
 		norm = math.Sqrt(vectors + min(moments, 1)*norm*norm)
@@ -120,10 +121,9 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return b
 }
 
-// add clips the contribution of one privacy unit (a row, or all rows of a user) and adds it to the
-// given subset of b.Sums. The unit's sums are first normalised by dividing them by the last
-// argument. They are then clipped to the subset's norm. Clipping is done on integers, so the bound
-// holds exactly.
+// add adds the sums of one privacy unit (a row, or all rows of a user) to the given subset of
+// b.Sums. It first divides the unit's sums by the scale factor `one`, and clips them to the norm
+// part.Norm. Clipping is done on integers, so the norm bound holds exactly.
 func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
 	q := make([]int32, len(part.Places))
 	for k, at := range part.Places {
@@ -170,9 +170,9 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 	return NewStatistics(s, sums)
 }
 
-// nearestMoments stores a numeric column's noisy sum and sum of squares in the sums slice. Noise
-// can produce values that no real data could have, such as a negative variance, so both are first
-// clamped to the nearest possible values. The counts in the slice must already be set.
+// nearestMoments stores a numeric column's noisy sum and sum of squares in `sums`, whose row counts
+// must already be set. Noise can produce values that no real data could have, such as a negative
+// variance. Both values are therefore first clamped to the possible range.
 func nearestMoments(sums []int64, sum, squares float64) {
 	const minVariance = minDeviation * minDeviation
 	n := float64(sums[0])

@@ -10,8 +10,8 @@ import (
 )
 
 // A job that encodes numbers by their quantiles (InputsPiecewise or InputsBins) needs extra
-// statistics. After the usual sums come the number of rows in each class, if the label is a
-// category, and then a histogram of each numeric column.
+// statistics, which are appended to the usual sums. If the label is a category, they start with the
+// number of rows in each class. A histogram of each numeric column follows.
 
 // classLen returns the number of class counts in the statistics.
 func (s *Schema) classLen() int {
@@ -89,7 +89,8 @@ func (t *Statistics) cutColumns(next func(c *Column, values int64) (*Pieces, err
 	return nil
 }
 
-// cutAtQuantiles computes each numeric column's Pieces from its histogram.
+// cutAtQuantiles computes the quantile boundaries (Pieces) of each numeric column from the column's
+// histogram.
 func (t *Statistics) cutAtQuantiles(histograms []int64) error {
 	v, numbers := t.schema.view, t.schema.numbers()
 	return t.cutColumns(func(c *Column, values int64) (*Pieces, error) {
@@ -154,18 +155,20 @@ func (t *Statistics) readPieces(r *canon.Reader) error {
 // PiecesOf returns the Pieces of column i, or nil if it has none. The caller must not modify them.
 func PiecesOf(t *Statistics, i int) *Pieces { return t.columns[i].pieces }
 
-// WidthOf returns the number of features that a column has with the schema's inputs.
+// WidthOf returns the number of model features that the schema's input encoding produces for column
+// c.
 func WidthOf(s *Schema, c *Column) int { return s.width(c) }
 
-// LabelShares returns the fraction of rows in each label class: false and true for a boolean label,
-// or each category if the inputs are piecewise or bins. Otherwise it returns nil.
+// LabelShares returns the fraction of rows in each label class. For a boolean label, the classes
+// are false and true. For a category label, the fractions are known only if the schema uses
+// InputsPiecewise or InputsBins. In all other cases the result is nil.
 func (t *Statistics) LabelShares() []float64 { return slices.Clone(t.labelShares) }
 
 // Rows returns the number of rows that the statistics sum over.
 func (t *Statistics) Rows() int64 { return t.rows }
 
-// changes reports whether the column's encoding differs from the standard one because the schema
-// uses InputsPiecewise or InputsBins.
+// changes reports whether the schema's input encoding (InputsPiecewise or InputsBins) encodes
+// column c differently from the standard encoding.
 func (s *Schema) changes(c *Column) bool {
 	return s.hasQuantiles(c) || s.view.cuts() && c.choices() > 0
 }
@@ -184,7 +187,8 @@ func (cs *columnStats) viewFeatures(v view, rows []Row, from int, x []float32, w
 	}
 }
 
-// choose writes the model inputs for a boolean or category index i to x, which must be zeroed.
+// choose encodes a boolean or category value, given as the index i, as model inputs. It writes them
+// to x, which must be zeroed.
 func (v view) choose(i int, x []float32) {
 	if v.bins > 0 {
 		x[0] = float32(i + 1)

@@ -33,12 +33,12 @@ type Note struct {
 	Since int64 `json:"since,omitempty"`
 }
 
-// With merges n with the notes of a later batch of the same import. It returns the result and
+// With returns the notes n merged with `later`, the notes of a later batch of the same import. It
 // modifies neither input.
 //
-// The node owner may have confirmed a jump in scale in that batch. With then records the batch's
-// arrival time in Note.Since. It does not set Note.Jumped, because that flag applies to all rows of
-// the import.
+// If the node owner confirmed a jump in scale in the later batch, the result records that batch's
+// arrival time in Note.Since. Note.Jumped is left unchanged, because that flag applies to all rows
+// of the import.
 func (n Notes) With(later Notes, arrived int64) Notes {
 	all := Notes{}
 	for name, note := range n {
@@ -61,19 +61,20 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 	return all
 }
 
-// History summarises one column of a table's earlier imports. It is rebuilt from a sample of the
-// stored rows for each new file, so erased or deleted rows leave no trace.
+// History summarises the values that one column had in a table's earlier imports. It is rebuilt
+// from a sample of the stored rows for each new file, so erased or deleted rows leave no trace.
 //
-// Call StartImport for each import, newest first, and then Number for each of that import's values.
+// To build it, go through the imports from newest to oldest. For each import, call StartImport, and
+// then pass each value to the Number method.
 type History struct {
 	// Bound is the largest absolute value in the range that the schema declares for the column. It
 	// is 0 unless imports can widen that range.
 	Bound float64
 
 	units, former, digits string
-	// These histograms hold the numbers since the last confirmed jump in scale, and the numbers
-	// before it. The jump may be a one-off or permanent, so both scales are accepted until later
-	// imports show which.
+	// `since` holds the column's values from after the last confirmed jump in scale, and `before`
+	// holds the earlier values. Both scales are accepted until later imports show whether the jump
+	// is permanent.
 	since, before histogram
 	// target is the histogram to which Number adds the values of the current import. It is nil if
 	// that import is ignored.
@@ -86,18 +87,18 @@ type History struct {
 	// jump are then ignored.
 	settled bool
 
-	// An import can accumulate many batches of rows. If one of them had a confirmed jump in scale,
-	// batches holds the numbers of that batch and of the import's later batches.
+	// An import can consist of many batches of rows. If one batch had a confirmed jump in scale,
+	// this histogram holds the values from that batch and from the import's later batches.
 	batches histogram
-	// from is the arrival time of the current import's last batch with a confirmed jump in scale
-	// (Note.Since), or 0 if there is no such batch.
+	// from is the arrival time of the last batch that had a confirmed jump in scale. It refers to
+	// the current import, and is 0 if that import has no such batch.
 	from int64
 
-	// These fields count how many rows have a number that is neither 0 nor missing. fill covers all
-	// imports that were not ignored, and currentFill covers only the current import.
+	// These fields count the rows in which the column is neither 0 nor missing. `fill` covers all
+	// imports that were not ignored, and `currentFill` covers only the current import.
 	fill, currentFill fillRate
-	// wasEmpty is true if the column had only 0 or missing values in one of the imports that were
-	// read before the current one.
+	// wasEmpty is true if a previously processed import had only zeros or missing values in this
+	// column.
 	wasEmpty bool
 	absent   bool // some rows of the current import lacked the column
 }
@@ -106,8 +107,8 @@ type History struct {
 // permanent. The imports before the jump are then ignored.
 const importsToSettle = 3
 
-// StartImport prepares the history for the values of another import, whose validation metadata is
-// in note. Imports must be added from newest to oldest.
+// StartImport prepares the History to receive the values of the next import. `note` holds that
+// import's validation metadata. Add imports from newest to oldest.
 func (p *History) StartImport(note Note) {
 	if p.units == "" {
 		p.units, p.former = note.Units, note.Former
@@ -127,7 +128,8 @@ func (p *History) StartImport(note Note) {
 	p.imports++
 }
 
-// Number records a stored value of the current import and the arrival time of its row.
+// Number adds a stored value x of the current import to the history. `arrived` is the arrival time
+// of the value's row.
 func (p *History) Number(x float64, arrived int64) {
 	if p.from > 0 && arrived >= p.from {
 		p.batches.observe(0, x)

@@ -114,7 +114,7 @@ func (f *File) readHeader() (map[string]json.RawMessage, error) {
 }
 
 // readTensor parses a tensor's header entry. The tensor must have a known type and lie within the
-// file's data section, whose length in bytes is the body argument.
+// file's data section, which is `body` bytes long.
 func readTensor(text json.RawMessage, body int) (h tensorHeader, err error) {
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, err

@@ -76,8 +76,8 @@ func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	return loss.signed(a) > loss.signed(b)
 }
 
-// Ends reports whether training should stop. The curve holds the evaluation of each round so far.
-// The argument named worse is the number of evaluated rounds since the best round.
+// Ends reports whether training should stop. `curve` holds the evaluation of each round so far.
+// `worse` is the number of evaluated rounds since the best round.
 func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 	return r.Patience > 0 &&
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
@@ -140,10 +140,9 @@ func (f metric) signed(p Point) int64 {
 	return v
 }
 
-// start returns the metric's first known value in the learning curve. Early stopping uses it as the
-// scale for deciding whether an improvement is large enough. With only the latest value as the
-// scale, a loss that keeps halving towards 0 would always seem to improve, and training would never
-// stop.
+// start returns the metric's first known value in the learning curve. Early stopping judges the
+// size of an improvement relative to this value. If it used only the latest value, a loss that
+// keeps halving would always seem to improve, and training would never stop.
 func (f metric) start(curve []Point) int64 {
 	for _, p := range curve {
 		if f.known(p) {

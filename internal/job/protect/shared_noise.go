@@ -9,9 +9,9 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// sharedEpochs determines the default sample_rate of a job with shared noise. It is the average
-// number of times that each row or user is sampled during the job. The value matches the defaults
-// when each node adds the full noise: 20 rounds of 20 steps at a rate of 0.05.
+// sharedEpochs is the average number of times that a job with shared noise samples each row or
+// user, by default. It determines the job's default sample_rate. The value matches the defaults of
+// a job in which each node adds the full noise: 20 rounds × 20 steps × a sample rate of 0.05.
 const sharedEpochs = 20
 
 // distributedNoise is used when the nodes of a masked job divide the noise among themselves. It

@@ -23,32 +23,31 @@ type Training struct {
 	Nodes   int // number of nodes in a round
 
 	// needsTexts is true if the model is assumed to depend on its text columns, even if the schema
-	// has other columns. The texts' embeddings then count towards the parameters that it must
-	// learn.
+	// has other columns. The text embeddings are then included in the number of parameters that the
+	// model must learn.
 	needsTexts bool
 }
 
 const (
 	// rowsPerNoise is the empirical factor that converts a job's total noise into the number of
-	// rows that it needs; see UnitsNeeded. It was measured on the BANKING77 data set. With the
-	// resulting number of rows, a classifier on top of a pretrained encoder reaches an accuracy of
-	// one third.
+	// rows that the job needs; see UnitsNeeded. It was measured on the BANKING77 data set, as the
+	// point at which a classifier on top of a pretrained encoder reaches an accuracy of one third.
 	rowsPerNoise = .4
 	// DefaultUnits is the number of rows or users to assume when the true number is unknown.
 	DefaultUnits = 10_000
-	// minReportedUnits determines when the user is warned about how much data a private job needs.
-	// The warning appears if the job needs at least this many rows or users. Jobs with text columns
-	// always get the warning, because small federations often have fewer than 1000 texts.
+	// minReportedUnits is the threshold for warning the user about how much data a private job
+	// needs. The warning appears if the job needs at least this many rows or users. Jobs with text
+	// columns always get the warning, because small federations often have fewer than 1000 texts.
 	minReportedUnits = 1000
 )
 
-// UnitsNeeded estimates the total number of rows or users that the nodes need for the signal to
-// exceed the noise. It returns 0 if it has no estimate: for images, recommenders, and jobs without
+// UnitsNeeded estimates how many rows or users the nodes need in total for a private job to learn
+// despite the noise. It returns 0 if it has no estimate: for images, recommenders, and jobs without
 // a schema or without differential privacy.
 //
-// Each of K classes has 1/K of the rows and 1/K of the P parameters. The summed gradients of a
-// class must exceed the noise on its parameters, which has norm σ·√(P/K) for each node that adds
-// the full noise.
+// The estimate assumes K classes and P parameters, and that each class has 1/K of the rows and of
+// the parameters. The summed gradients of a class must exceed the noise on its parameters. A node
+// that adds the full noise, with standard deviation σ, contributes noise of norm σ·√(P/K).
 func (t Training) UnitsNeeded() float64 {
 	p, s := t.Privacy, t.Schema
 	if !p.Protects() || s == nil || s.Image != nil || s.LabelColumn().Kind == schemas.ID ||
@@ -68,8 +67,8 @@ func (t Training) UnitsNeeded() float64 {
 
 // essentialParams estimates the number of parameters that the model must learn to be useful.
 // Embeddings are normally excluded if the schema also has numeric or categorical columns, because
-// the model can learn from those instead. When embeddings are included, their size is multiplied by
-// four, because each row trains only a few of them.
+// the model can learn from those columns instead. If embeddings are included, their parameters
+// count four times, because each row trains only a few of them.
 func (t Training) essentialParams() (n float64) {
 	_, plain := t.Schema.IDColumn()
 	for _, l := range t.Network.Layers() {

@@ -6,8 +6,9 @@ import (
 	"choir.example/internal/job/mechanism"
 )
 
-// TotalsDelta returns the delta at which the total epsilon of several jobs is reported. ofCap is
-// the delta of the configured limit on privacy spending, as text. See mechanism.TotalsDelta.
+// TotalsDelta returns the differential privacy delta to use when reporting the total epsilon of
+// several jobs. `ofCap` is the delta of the configured privacy limit, as text. See
+// mechanism.TotalsDelta.
 func TotalsDelta(ofCap string) float64 { return mechanism.TotalsDelta(ofCap) }
 
 // WeakGuaranteeWarning returns a warning if epsilon is above 10 or delta is above 1e-4. Otherwise

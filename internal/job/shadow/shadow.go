@@ -1,16 +1,19 @@
 // Package shadow compresses model downloads by sending nodes quantised differences. The
 // coordinators keep the exact model and an approximation of it, called the shadow. Nodes train from
-// the shadow. After each round, a coordinator quantises the exact model minus the shadow (the
-// residual). Coordinators and nodes both add this difference to their shadow. The quantisation
-// error stays in the residual, so later rounds correct it (error feedback).
+// the shadow. After each round, a coordinator subtracts the shadow from the exact model and
+// quantises the result (the residual). Coordinators and nodes both add this quantised difference to
+// their shadow. The quantisation error stays in the residual, so later rounds correct it (error
+// feedback).
 //
 //	difference, ok := shadow.Advance(file, exact, network) // on a coordinator
 //	file, err := shadow.Apply(file, difference)            // on a node, with the same result
 //
-// A shadow is an ordinary model file. Both functions update its parameters in place, with identical
-// bits on every processor. docs/internals/wire.md describes the format of a difference.
+// A shadow is an ordinary model file. Both functions update its parameters in place, with
+// bit-identical results on every processor. docs/internals/wire.md describes the format of a
+// difference.
 //
-// Trees are not quantised. Their differences come from Edits and turn one exact file into the next.
+// Tree models are not quantised. For them, the function Edits computes an exact difference between
+// two model files.
 package shadow
 
 import (
@@ -23,8 +26,8 @@ import (
 	"choir.example/model"
 )
 
-// MaxChain is the largest number of model differences that a node applies at once, to update its
-// model after missing some rounds.
+// MaxChain is the maximum number of model differences that a node applies in sequence to catch up
+// after it has missed some rounds.
 const MaxChain = 128
 
 // Budget returns the maximum size in bytes of the quantised values in a model difference. It allows
@@ -43,12 +46,12 @@ func HasDiff(a *fedavg.Algorithm, round uint64) bool {
 }
 
 // Advance moves the nodes' approximate model (the shadow) towards the exact model, and returns the
-// difference that it applied. The file argument holds the shadow's model file and is modified in
-// place. Running statistics are copied exactly, because quantisation could make a variance
-// negative.
+// difference that it applied. `file` is the shadow's model file and is modified in place. Running
+// statistics, such as those of BatchNorm, are copied exactly, because quantisation could make a
+// variance negative.
 //
-// ok is false, and nothing is modified, if the two files differ in more than their trained
-// parameters, or if a parameter's magnitude exceeds 2^100.
+// ok is false, and nothing is modified, if the two files differ in anything other than their
+// trained parameters, or if a parameter's magnitude exceeds 2^100.
 func Advance(file, exact []byte, network *model.Network) (difference []byte, ok bool) {
 	from, to := bodyStart(exact), len(exact)-FrozenBytes(exact, network)
 	if from == 0 || len(file) != len(exact) || !bytes.Equal(file[:from], exact[:from]) ||

@@ -18,13 +18,12 @@ func (r Round) ExactRows(u *fedavg.Update) int64 {
 	return u.Weight
 }
 
-// SetPublicWeight hides a node's exact number of rows by replacing the update's weight with a
-// rounded one, public. That weight must be at least ExactRows. SetPublicWeight modifies u and
-// returns the Round to use for encoding it.
+// SetPublicWeight hides a node's exact number of rows by replacing the update's weight with the
+// rounded weight `public`, which must be at least ExactRows. It modifies u and returns the Round
+// with which to encode u.
 //
-// The capped argument matters only if nodes send counts such as tree histograms (see family.Tally).
-// Pass true if the node counted at most weight_cap rows. Otherwise weight_cap cannot be used as an
-// upper bound on its counts.
+// `capped` matters only if nodes send counts, such as tree histograms (see family.Tally). Pass true
+// if the node counted at most weight_cap rows, so that weight_cap is an upper bound on its counts.
 func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Round {
 	if r.Tally != nil {
 		r.public = hiddenExamplesWeight
@@ -73,11 +72,11 @@ func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 }
 
 // SumOf collects the weights of a group's members, so that a node can compute how much of the
-// masked sum may come from its own update. The own argument is the weight that this node announced.
+// masked sum may come from its own update. `own` is the weight that this node announced.
 //
-// The other members' weights are capped at weightCap, because they can overstate the number of
-// rows. When nodes send counts (see family.Tally), a node with slightly more rows than the cap may
-// announce the maximum weight to hide their number.
+// The other members' weights are capped at weightCap, because a weight can overstate the member's
+// number of rows. This happens when nodes send counts (see family.Tally): a node with slightly more
+// rows than the cap may announce the maximum weight to hide its row count.
 func SumOf(g *secagg.Group, sharers secagg.Set, own uint64, weightCap int64) weight.Sum {
 	s, found := weight.Sum{Own: own, Honest: g.Threshold() - 1 - g.Colluders}, false
 	for _, w := range g.Weights(sharers) {

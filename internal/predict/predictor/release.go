@@ -42,8 +42,8 @@ func (r *Release) Predictor() task.Predictor { return r.predictor }
 // SelfTest checks that the release's predictions for synthetic rows are finite.
 func (r *Release) SelfTest() error { return r.runner.selfTest(r) }
 
-// Outputs describes the output tensors of a prediction, except Reasons. The returned tensors
-// contain no data.
+// Outputs describes the output tensors of a prediction, except the optional "reasons" output. The
+// returned tensors contain no data.
 func (r *Release) Outputs() []task.Tensor { return r.task.Answer(r.model.Thresholds, nil) }
 
 // UnseenHandler returns the callback that Schema.ReadInputs calls for values that are not in the

@@ -25,14 +25,15 @@ func (c Change) String() string {
 	return fmt.Sprintf("%s: from [%s] to [%s]", strings.ToLower(c.Name), c.From, c.To)
 }
 
-// Changes returns the differences between the terms t and a later version of them (next). It
-// ignores what an update cannot change: added rounds, the end date and the initial model.
+// Changes returns the differences between the job terms t and a later version of them, `next`. It
+// ignores the terms that a job update cannot change: added rounds, the end date and the initial
+// model.
 func (t *Terms) Changes(next *Terms) (all []Change) {
 	was, now := t.updatable(), next.updatable()
 	for i, l := range was {
-		// Skip unchanged lines. The "Sums" line describes the secure aggregation groups, so skip it
-		// too if the job was unmasked. If the job update enables masking, the "Protection" line
-		// already shows that.
+		// Skip unchanged lines. Also skip the "Sums" line, which describes the secure aggregation
+		// groups, if the job was not masked before. If the job update enables masking, the
+		// "Protection" line already reports that change.
 		if l == now[i] || l.Name == "Sums" && t.HideAmong == 0 {
 			continue
 		}

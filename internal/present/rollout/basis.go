@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// DescribeEvaluationData describes the data that a release's metrics were measured on. Pass 0 nodes
-// for a public data set. The newest argument is true if the nodes used only their newest validation
-// rows. It returns "" if there are no rows.
+// DescribeEvaluationData describes the data that a release's metrics were measured on. It returns
+// "" if there are no rows. `nodes` is 0 for a public data set. `newest` is true if the nodes used
+// only their newest validation rows.
 func DescribeEvaluationData(nodes, rows int64, newest bool) string {
 	switch {
 	case rows == 0:

@@ -21,8 +21,8 @@ import (
 	"time"
 )
 
-// Dial opens a TCP connection to an address, through a proxy if the environment specifies one for
-// that address. When a proxy is used, it resolves the host name.
+// Dial opens a TCP connection to an address. If the environment specifies a proxy for that address,
+// Dial connects through the proxy and lets the proxy resolve the host name.
 func Dial(ctx context.Context, address string) (net.Conn, error) {
 	proxy, err := proxyFor(address)
 	if err != nil {

@@ -87,9 +87,8 @@ func (m outputMatrix) checkNumbers(kind ScoreKind, label *schemas.Column) error 
 	return nil
 }
 
-// areProbabilities reports whether the outputs are probabilities rather than logits. If the kind
-// argument is empty, it detects this from the values. Otherwise it checks that the values fit the
-// given kind.
+// areProbabilities reports whether the outputs are probabilities rather than logits. If `kind` is
+// empty, the answer is inferred from the values. Otherwise the values are checked against `kind`.
 func (m outputMatrix) areProbabilities(kind ScoreKind) (bool, error) {
 	outside := slices.IndexFunc(m.Rows,
 		func(row []float32) bool { return slices.Min(row) < 0 || slices.Max(row) > 1 })

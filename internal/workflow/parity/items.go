@@ -12,9 +12,9 @@ import (
 )
 
 // compareRankings compares an imported recommender with the original and counts the rows on which
-// they disagree. They disagree if one of the original's top items gets a different score, or if the
-// imported model ranks another item above it. For each row, owned[i] lists the items that the
-// customer already had; the slice may be empty.
+// they disagree. They disagree if the imported model gives one of the original's top items a
+// different score, or ranks an item from outside that list above one of them. owned[i] lists the
+// items that the customer in row i already had. `owned` may be empty.
 func compareRankings(cfg Config, owned [][]int32) (Result, error) {
 	m := cfg.Model
 	objective, err := task.OfModel(m)
@@ -90,8 +90,8 @@ type itemComparison struct {
 }
 
 // mismatch describes how the imported model's logits for one row disagree with the original model's
-// top items. It returns "" if they agree. The slice named "offered" holds the same logits, but with
-// -Inf for each item that a node would never recommend.
+// top items. It returns "" if they agree. `offered` holds the same logits, but with -Inf for each
+// item that a node would never recommend.
 func (c itemComparison) mismatch(
 	best matrixfile.Ranking, logits, offered []float32, transform scoreTransform,
 ) string {
@@ -111,9 +111,9 @@ func (c itemComparison) mismatch(
 		if !(float64(z) > cutoff) || slices.Contains(best.Items, int32(id)) {
 			continue
 		}
-		// The imported model ranks this item above the original's last top item. That is acceptable
-		// if their scores are equal as float32 values, as with saturated sigmoids, because tied
-		// items may come in any order.
+		// The imported model ranks this item above the last item in the original model's top list.
+		// That is acceptable if the two items have the same float32 score, because tied items may
+		// come in any order. Saturated sigmoids cause such ties.
 		got, _ := transform(float64(z), topLogit, topScore)
 		if float32(got) != best.Scores[last] {
 			return fmt.Sprintf("ranks item %s above item %s", c.name(id), c.name(int(best.Items[last])))

@@ -2,10 +2,10 @@ package forest
 
 import "choir.example/model/internal/onnx"
 
-// ONNX adds the operators that evaluate a valid forest to g. tensors holds the graph's names for
-// the forest's tensors, in the order of Tensors. The graph traverses all trees in parallel, one
-// level at a time. It does not use TreeEnsembleRegressor, which does not allow a node to have two
-// parents.
+// ONNX extends the graph g with operators that evaluate the forest, which must be valid. `tensors`
+// holds the graph's names for the forest's tensors, in the order of Shape.Tensors. The graph
+// traverses all trees in parallel, one level at a time. The TreeEnsembleRegressor operator is not
+// used, because it does not allow a tree node to have two parents.
 func (s Shape) ONNX(g *onnx.Graph, tensors []string, depth int, input string) onnx.Value {
 	ids := func(name string) string { return g.CastIDs(onnx.Value{Name: name}) }
 	roots, targets, children, reads := ids(tensors[0]), ids(tensors[1]), ids(tensors[2]),
@@ -14,7 +14,8 @@ func (s Shape) ONNX(g *onnx.Graph, tensors []string, depth int, input string) on
 	splits := g.Binary("Min", children, g.Ints(1)) // 1 for a split, 0 for a leaf
 	inputs := g.Binary("Mul", g.Binary("Div", reads, g.Ints(2)), splits)
 	missing := g.Binary("Equal", g.Binary("Mod", reads, g.Ints(2)), g.Ints(1))
-	// node holds the current node of each tree and has the shape [batch, trees].
+	// Start every tree at its root. The tensor `node` has the shape [batch, trees], and holds each
+	// example's current position in each tree.
 	zeros := g.Binary("Mul", ids(g.Unary("IsNaN", g.Gather(input, g.Ints(0), 1))), g.Ints(0))
 	node := g.Binary("Add", zeros, roots)
 	for range depth {

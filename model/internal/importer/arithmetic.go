@@ -6,7 +6,7 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// arithmetic imports Add, Sub, Mul and Div.
+// arithmetic imports the ONNX operators Add, Sub, Mul and Div.
 func arithmetic(c *call) (value, error) {
 	a, b := c.args[0], c.args[1]
 	if a.layer == nil && b.layer == nil {

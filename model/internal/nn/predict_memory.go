@@ -1,7 +1,7 @@
 package nn
 
-// PredictorBytes estimates the size of the weight copies that NewInt8Predictor (if int8 is true) or
-// Pack makes.
+// PredictorBytes estimates the memory that a predictor needs for its own copy of the weights. The
+// estimate is for NewInt8Predictor if `int8` is true, and for Pack otherwise.
 func (n *Network) PredictorBytes(int8 bool) (bytes int64) {
 	for i := range n.nodes {
 		size := int64(n.nodes[i].size())

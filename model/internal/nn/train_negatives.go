@@ -41,8 +41,8 @@ func (n *Network) CheckNegatives() error {
 	return nil
 }
 
-// newSampledOutput prepares sampled softmax for the given output layer. The examples argument is
-// the size of the data set, and counts holds the number of examples of each class.
+// newSampledOutput prepares sampled softmax for the given output layer. `examples` is the size of
+// the data set, and `counts` holds the number of examples of each class.
 func newSampledOutput(whole *dense, negatives, batch, examples int, counts []int) *sampledOutput {
 	classes := whole.outputs
 	size := (whole.inputs + 1) * min(classes, batch+negatives)
@@ -95,9 +95,9 @@ func (s *sampledOutput) propagate(p *pass, y []float32) (loss float64) {
 	return loss
 }
 
-// choose selects the classes whose outputs a training step computes: the batch's target classes,
-// and s.negatives random draws. It replaces each target in y with that class's index among the
-// selected classes.
+// choose selects the classes whose outputs a training step computes. These are the batch's target
+// classes, plus `s.negatives` randomly drawn classes. It replaces each target in y with that
+// class's index among the selected classes.
 func (s *sampledOutput) choose(p *pass, y []float32) {
 	s.chosen.clear()
 	for i, target := range y {

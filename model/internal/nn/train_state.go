@@ -72,9 +72,9 @@ func (t *Trainer) gradient(from family.Source, rows int) (loss float64, err erro
 	return loss, nil
 }
 
-// update applies one step: it adjusts the gradient, clips it and passes it to the optimiser.
-// Embedding rows that the batch did not read are skipped entirely, including adjustment and weight
-// decay, as in PyTorch's SparseAdam.
+// update performs one optimiser step. It applies the cfg.Adjust callback to the gradient, clips the
+// gradient and passes it to the optimiser. As in PyTorch's SparseAdam, embedding rows that the
+// batch did not read are skipped entirely, even by cfg.Adjust and weight decay.
 func (t *Trainer) update(params []float32, rate float64, number int, cfg *TrainConfig) {
 	if cfg.Adjust != nil {
 		for _, r := range t.stepped {

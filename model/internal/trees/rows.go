@@ -80,8 +80,9 @@ func (r *Rows) fill(first int, x, y []float32) error {
 // PreparedBy reports whether the rows were prepared by e.
 func (r *Rows) PreparedBy(e *Ensemble) bool { return r.ensemble == e }
 
-// countBinRanges adds the rows of a block to r.binRangeCounts, which shows which ranges of each
-// input's bins are in use. It skips inputs that have a separate histogram cell for every bin.
+// countBinRanges counts how many of a block's rows fall into each range of bins, for each input. It
+// adds the counts to r.binRangeCounts. It skips inputs whose histogram has a separate cell for
+// every bin.
 func (r *Rows) countBinRanges(b binBlock) {
 	for input, in := range r.ensemble.Inputs {
 		if r.ensemble.cells(input) > in.Bins {
@@ -135,9 +136,9 @@ func (r *Rows) resetDescents() {
 	}
 }
 
-// nodeIndices returns, for each row, the index of its tree node within the given level of a tree.
-// The result for each tree stays valid until the next training step. That step reuses it, and only
-// has to route the rows one level further.
+// nodeIndices returns, for each row, the index of the tree node that the row reaches at the given
+// level of a tree. Each tree's result stays valid until the next training step. That step reuses
+// the result, so it only has to move the rows down one more level.
 func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint8 {
 	d, codes := &r.descents[tree%len(r.descents)], m.splitsOf(tree)[:1<<level-1]
 	if len(d.codes) == 0 || len(d.codes) > len(codes) || !slices.Equal(d.codes, codes[:len(d.codes)]) {

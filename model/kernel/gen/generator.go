@@ -12,8 +12,8 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// generator emits kernels for one instruction set (AVX2 or AVX-512), whose vectors hold width
-// float32 values. Both sets share the generator code, except for masks and integer operations.
+// generator emits kernels for one instruction set, AVX2 or AVX-512. A vector holds `width` float32
+// values. The same code generates both instruction sets, except for masks and integer operations.
 // Operands are in Go assembler order, with the destination last.
 type generator struct {
 	*build.Context
@@ -100,8 +100,8 @@ func (g *generator) address(param string) operand.Mem {
 	return b.Addr
 }
 
-// scalar broadcasts a 32-bit argument to all lanes of a vector. double does the same for a float64
-// argument.
+// scalar broadcasts a 32-bit argument to all lanes of a vector. The method `double` does the same
+// for a float64 argument.
 func (g *generator) scalar(param string) reg.VecVirtual {
 	v := g.vec()
 	g.VBROADCASTSS(g.address(param), v)
@@ -122,8 +122,8 @@ func (g *generator) constant(name string, c operand.Constant) operand.Mem {
 	return g.consts[name]
 }
 
-// float32s broadcasts x to all lanes of a vector. float64s does the same for a float64, and words
-// for a 32-bit pattern.
+// float32s broadcasts x to all lanes of a vector. The methods `float64s` and `words` do the same
+// for a float64 and for a 32-bit pattern.
 func (g *generator) float32s(x float64) reg.VecVirtual {
 	return g.words(math.Float32bits(float32(x)))
 }
@@ -264,7 +264,7 @@ const (
 	ordered   = 7
 )
 
-// and emits the bitwise AND of two vectors.
+// and emits an instruction that computes the bitwise AND of two vectors.
 func (g *generator) and(x operand.Op, y, dst reg.Register) {
 	if g.wide() {
 		g.VPANDD(x, y, dst)

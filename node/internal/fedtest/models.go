@@ -29,7 +29,8 @@ func Quantised(t testing.TB) *model.Model {
 	return m
 }
 
-// Members returns CSV text with n rows, in which the label equals the member column.
+// Members returns CSV text with n rows. In each row, the label has the same value as the "member"
+// column.
 func Members(n int) string {
 	var b strings.Builder
 	b.WriteString(nodetest.Header)
@@ -67,8 +68,8 @@ func GoodAndBadModel(t *testing.T) (good, bad *model.Model) {
 	return good, bad
 }
 
-// Customers creates a table with one row for each of the customers 1, 2, and so on. The hours
-// arguments give the age of each row in hours.
+// Customers creates a table with one row per element of `hours`. The element is the row's age in
+// hours. The rows belong to the customers 1, 2, and so on.
 func Customers(t *testing.T, tables *store.Tables, hours ...time.Duration) *store.Store {
 	t.Helper()
 	table, err := tables.SetSchema("", nodetest.ParseSchema(t, `{"name":"c","unit":"row",

@@ -69,9 +69,9 @@ func parseFingerprint(word string) (pin [32]byte, ok bool) {
 	return pin, err == nil && len(b) == len(pin)
 }
 
-// hasFingerprint reports whether the given word ends with a fingerprint. This detects two files
-// that were concatenated without a newline between them, so that a fingerprint directly follows a
-// name.
+// hasFingerprint reports whether the given word ends with a fingerprint. This happens if two peers
+// files were concatenated without a newline between them. The last name in the first file then runs
+// into the first fingerprint of the second.
 func hasFingerprint(word string) bool {
 	_, ok := parseFingerprint(word[max(0, len(word)-64):])
 	return ok

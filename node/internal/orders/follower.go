@@ -30,11 +30,12 @@ const (
 )
 
 // Handler executes a verified erasure or recall order, and returns the outcome to confirm to the
-// coordinators. It returns "" if the work finishes later, and must then call Follower.Confirm
-// itself. After an error or a crash, the handler is called again with the same order.
+// coordinators. If the work will finish later, the handler returns "" and must call
+// Follower.Confirm once the work is done. After an error or a crash, the handler is called again
+// with the same order.
 //
-// The secret argument is the order's confidential content, such as the customer's id. It is nil in
-// these cases:
+// `secret` is the order's confidential content, such as the customer's id. It is nil in these
+// cases:
 //
 //   - The order has no confidential content.
 //   - The coordinators report that they have discarded that content.
@@ -53,15 +54,15 @@ type Follower struct {
 	// Committed verifies a proof that a record is in the audit log, and returns the record. It
 	// fails unless a majority of the current coordinators signed the log head in the proof.
 	Committed func(ctx context.Context, proof []byte) (audit.Record, error)
-	// Sync sends req to one coordinator after another, and passes each reply to the take callback.
-	// It stops when the callback returns nil.
+	// Sync sends req to one coordinator after another, and passes each reply to the callback
+	// `take`. It stops when the callback returns nil.
 	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
 		take func(*choirv1.SyncOrdersReply) error) error
 	// Handlers holds the handler for each kind of order, keyed by audit.Order.Action. Run calls one
 	// handler at a time.
 	Handlers map[string]Handler
-	// CaughtUp is called when the node has recovered its lost orders, just before Behind starts to
-	// return nil.
+	// CaughtUp is called when the node has fetched all the orders that it had lost. Follower.Behind
+	// keeps returning an error until this call is over.
 	CaughtUp func(context.Context)
 
 	wake chan struct{} // wakes Run when there may be new work; capacity 1
@@ -139,9 +140,9 @@ func (f *Follower) Recalls() (all []*audit.Order) {
 	return all
 }
 
-// Confirm signs and saves a confirmation of an order, which Run then sends. It replaces any earlier
-// confirmation that has a different outcome. The gaps argument lists the reasons why an erasure may
-// be incomplete, in the format of audit.Confirmation.Gaps.
+// Confirm signs and saves a confirmation of an order, which Follower.Run then sends. The new
+// confirmation replaces any earlier one that has a different outcome. `gaps` lists the reasons why
+// an erasure may be incomplete, in the format of audit.Confirmation.Gaps.
 func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -194,7 +195,7 @@ func (f *Follower) Run(ctx context.Context) {
 		if wait == minBackoff {
 			f.Log.Warn("failed to process orders; retrying", "error", err)
 		}
-		_ = pause.For(ctx, wait) // the loop checks ctx
+		_ = pause.For(ctx, wait) // the next iteration handles a cancelled ctx
 		wait = min(2*wait, maxBackoff)
 	}
 }
@@ -208,9 +209,9 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	defer f.mu.Unlock()
 	req = &choirv1.SyncOrdersRequest{Known: f.known()}
 	for _, e := range f.verified.entries {
-		// The confirmation lacks the current reasons why the erasure may be incomplete (Gaps),
-		// which older coordinators do not support. Try to add them, in case the coordinators have
-		// been upgraded.
+		// e.Gaps lists the reasons why the erasure may be incomplete. The signed confirmation may
+		// lack them, because older coordinators do not support that field. Sign it again, in case
+		// the coordinators have been upgraded.
 		if e.Answer != nil && e.Answer.Gaps != e.Gaps {
 			f.signOutcome(e, e.Answer.Outcome)
 		}
@@ -240,8 +241,8 @@ func (f *Follower) known() []uint64 {
 	return numbers
 }
 
-// hasUnknownOrder reports whether a coordinator's summary shows that there is an order that the
-// node does not have. The known argument lists the numbers of the node's orders in ascending order.
+// hasUnknownOrder reports whether a coordinator's summary mentions an order that the node does not
+// have. `known` lists the numbers of the node's orders, in ascending order.
 func hasUnknownOrder(known []uint64, summary *choirv1.OrderNews) bool {
 	unknown := func(number uint64) bool {
 		_, ok := slices.BinarySearch(known, number)
@@ -337,7 +338,7 @@ func (f *Follower) markSent(req *choirv1.SyncOrdersRequest) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range req.Confirmations {
-		c, _ := audit.DecodeConfirmation(b) // cannot fail: f.request encoded b
+		c, _ := audit.DecodeConfirmation(b) // cannot fail, because this node encoded b itself
 		if e := f.verified.find(c.Order); e.Answer.TimeMS == c.TimeMS {
 			e.Sent, e.sentAt = true, time.Now()
 		}
@@ -366,8 +367,8 @@ func (f *Follower) execute(ctx context.Context, d delivery) error {
 		d.secret = nil
 	}
 	e := f.verified.add(d.Order)
-	// Ignore a failure to save here. If the disk is full, the handler may free space, and the save
-	// after the handler reports any remaining error.
+	// Ignore an error from this save. If the disk is full, the handler may free some space. The
+	// orders are saved again after the handler has run, and an error is reported then.
 	_ = f.verified.save()
 	f.mu.Unlock()
 	outcome, err := handle(ctx, d.Order, d.secret)

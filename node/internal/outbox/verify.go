@@ -85,9 +85,10 @@ func (a *Ack) update() [32]byte {
 	return a.Refusal.Update
 }
 
-// verifyAck verifies the receipt or refusal in a coordinator's response, and returns it. It must
-// refer to the given update and be signed by a coordinator of this federation. verifyAck returns
-// nil if the response contains neither, which means that the outcome is still pending.
+// verifyAck verifies and returns the receipt or refusal in a coordinator's response. The receipt or
+// refusal must refer to the given update and be signed by a coordinator of this federation.
+// verifyAck returns nil if the response contains neither, which means that the outcome is still
+// pending.
 func verifyAck(
 	id *identity.Identity, now time.Time, h fedavg.Header, update [32]byte, out *choirv1.Outcome,
 ) (*Ack, error) {

@@ -13,7 +13,7 @@ import (
 
 // taskCache holds parts of recent tasks, such as their job specifications, so that coordinators can
 // omit those parts from later tasks. The node fills in the omitted parts and then validates the
-// task like any other. The parts and models lists are ordered oldest first.
+// task like any other. Both slices are ordered oldest first.
 type taskCache struct {
 	parts  []part
 	models []jobModel
@@ -77,7 +77,8 @@ func (k *taskCache) add(p part) {
 }
 
 // inlineModel holds a model that the coordinator embedded in the poll reply with the last task. If
-// base is set, data is not the whole model but a diff from the model with id base.
+// `base` is set, `data` is not the whole model but a diff, and `base` is the id of the model to
+// apply it to.
 type inlineModel struct{ id, base, data []byte }
 
 // completeTask restores the cached fields that the coordinator omitted from the reply's task. If a

@@ -13,30 +13,31 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// forever is passed to link.call as the probeFor argument to allow liveness probes for the whole
-// duration of the call.
+// forever is the `probeFor` value that lets link.call send liveness probes for the whole duration
+// of a call.
 const forever = time.Duration(math.MaxInt64)
 
 // watchdog cancels a call if its coordinator stops responding or the call makes no progress.
 type watchdog struct {
 	link  *link
 	began time.Time
-	// probeFor is the period, from the start of the call, during which the node sends liveness
-	// probes if the coordinator sends no data.
+	// probeFor limits liveness probes to the beginning of the call. Once the call has lasted this
+	// long, the node sends no more probes.
 	probeFor time.Duration
 
 	mu    sync.Mutex // guards the fields below
 	since time.Time  // time of the last progress
 	// timeout is how long the call may go without progress on a fast connection.
 	timeout time.Duration
-	// received is the link's count of received bytes at the time when the call last made progress.
+	// received is the total number of bytes that had arrived on the connection when the call last
+	// made progress.
 	received int64
 	stalled  string // error message to use on timeout
 }
 
-// call runs f, and cancels it if the coordinator stops responding or f makes no progress. Before
-// the timeout (within) expires, f must either return or report progress with watchdog.expect.
-// Liveness probes are sent only during the first probeFor of the call.
+// call runs f, and cancels it if the coordinator stops responding or f makes no progress. f must
+// either return or report progress with watchdog.expect before the timeout `within` expires.
+// Liveness probes stop once the call has lasted for the duration `probeFor`.
 func (l *link) call(
 	ctx context.Context, within, probeFor time.Duration, f func(context.Context, *watchdog) error,
 ) error {
@@ -60,8 +61,8 @@ func (l *link) call(
 	}
 }
 
-// expect records progress and restarts the timeout with the given duration. The stalled argument is
-// the error message to use if the timeout expires.
+// expect records that the call has made progress, and starts a new timeout of length `within`.
+// `stalled` is the error message to use if that timeout expires.
 func (w *watchdog) expect(within time.Duration, stalled string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,9 +77,9 @@ func (w *watchdog) run(ctx context.Context) error {
 		if silent && len(w.link.client.Addresses()) > 1 {
 			return errSilent
 		}
-		// If the coordinator is silent here, it is the only one, so the call cannot fail over. Skip
-		// the progress timeout in that case, and wait until the liveness probe succeeds or closes
-		// the connection.
+		// At this point, `silent` can be true only if there is no other coordinator to fail over
+		// to. In that case, skip the progress timeout, and wait until the liveness probe succeeds
+		// or closes the connection.
 		if !silent {
 			left, err := w.checkProgress()
 			if err != nil {

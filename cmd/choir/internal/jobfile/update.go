@@ -13,9 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// NegotiateUpdate adapts the defaults of a job file that updates an existing job (present). The job
-// should keep the defaults that it was submitted with. NegotiateUpdate therefore tries the defaults
-// of each protocol version, and uses those that change the fewest settings.
+// NegotiateUpdate chooses the defaults for a job file that updates an existing job (`present`). The
+// job should keep the defaults that it was submitted with. NegotiateUpdate therefore tries the
+// defaults of each protocol version, and picks the version that changes the fewest settings.
 func (s *Submission) NegotiateUpdate(
 	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
 ) (err error) {
@@ -53,7 +53,8 @@ func (s *Submission) NegotiateUpdate(
 		if err != nil && minChanges < 0 {
 			return err
 		} else if err != nil {
-			// Skip an older protocol version if the job file is invalid with its defaults.
+			// The job file is invalid with the defaults of this older protocol version, so skip the
+			// version.
 			continue
 		}
 		changes, err := job.SettingsChanges(present, spec)

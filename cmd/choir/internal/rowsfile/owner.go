@@ -39,8 +39,8 @@ func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 		"omit --owner or --schema; in a schema, owner: true marks the owner column")
 }
 
-// explainOwner prints a note about a draft's owner column, and adds the note to the draft's
-// comments.
+// explainOwner prints a note about the owner column of an inferred schema (d). It also adds the
+// note to that column's comment in the schema.
 func explainOwner(t *cli.Terminal, d *infer.Draft, flag string) {
 	owners := ownerNames(d.Schema)
 	if owners == nil {

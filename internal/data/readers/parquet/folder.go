@@ -23,7 +23,7 @@ import (
 // file. It ends with a different magic number, so no Parquet reader mistakes it for its last part.
 const folderHead, folderEnd = "PAR1\x00DIR", "DIR1"
 
-// entry describes one part in the JSON list of parts.
+// entry describes one Parquet file in a Folder's JSON list of files.
 type entry struct {
 	Name string `json:"name"` // slash-separated path relative to the directory
 	Size int64  `json:"size"`
@@ -87,7 +87,7 @@ func OpenFolder(dir string) (*Folder, error) {
 	return f, nil
 }
 
-// list recursively adds the parts in a subdirectory. It follows symbolic links.
+// list adds the Parquet files in a subdirectory to f, recursively. It follows symbolic links.
 func (f *Folder) list(folder string) error {
 	const deepest = 16
 	if strings.Count(folder, "/") > deepest {
@@ -137,8 +137,8 @@ func (f *Folder) add(name string) error {
 func begins(name string) bool {
 	file, err := os.Open(name)
 	if err != nil {
-		// Treat a file that cannot be opened as Parquet, so that the error is reported when the
-		// file is read.
+		// The file cannot be opened. Assume that it is a Parquet file, so that the error is
+		// reported later, when the file is read.
 		return true
 	}
 	defer file.Close()
@@ -185,7 +185,7 @@ func checkAbove(dir string) error {
 	return err
 }
 
-// Close closes the currently open part, if any.
+// Close closes the Parquet file that is currently open, if any.
 func (f *Folder) Close() (err error) {
 	if f.file != nil {
 		err, f.file = f.file.Close(), nil
@@ -229,7 +229,8 @@ func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 		return n, nil
 	}
 	// This read reached the end of the file or failed. Check that the file has not changed since
-	// the directory was listed. The end of a file is read either first or last.
+	// the directory was listed. One check here is enough, because the end of a file is read either
+	// before or after the rest of it.
 	now, gone := f.file.Stat()
 	if gone != nil || now.Size() != f.seen[i].Size() || !now.ModTime().Equal(f.seen[i].ModTime()) ||
 		errors.Is(err, io.EOF) {

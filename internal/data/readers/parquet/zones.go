@@ -12,12 +12,12 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// Zones selects the time zone in which Parquet timestamps are formatted. The first of these that is
-// available is used:
+// Zones selects the time zone in which Parquet timestamps are formatted. The first available zone
+// in this list is used:
 //
-//   - the In field;
+//   - Zones.In;
 //   - the zone in the file's pandas metadata;
-//   - the zone in the file's Arrow schema, if the Arrow field is true;
+//   - the zone in the file's Arrow schema, if Zones.Arrow is true;
 //   - UTC.
 type Zones struct {
 	In    *time.Location
@@ -102,13 +102,12 @@ func arrowZones(note string, fields []field, zones map[string]string) {
 }
 
 // flatBuffer reads a FlatBuffers message by offset. Reads outside the buffer return zero or empty
-// values. An absent field has a negative offset (the constant named nowhere), so reading it returns
-// such a value too.
+// values. An absent field has a negative offset (`nowhere`), so it also reads as zero or empty.
 type flatBuffer []byte
 
 const nowhere = -1 << 40
 
-// number returns the unsigned integer of the given size in bytes at offset at.
+// number reads an unsigned integer that starts at offset `at` and is `bytes` bytes long.
 func (b flatBuffer) number(at, bytes int64) int64 {
 	var n [8]byte
 	if at >= 0 && at+bytes <= int64(len(b)) {
@@ -120,7 +119,8 @@ func (b flatBuffer) number(at, bytes int64) int64 {
 // follow dereferences the relative offset stored at the given position.
 func (b flatBuffer) follow(at int64) int64 { return at + b.number(at, 4) }
 
-// slot returns the offset of a table's field, or the constant nowhere if the field is absent.
+// slot returns the offset of a field in a FlatBuffers table. If the field is absent, it returns a
+// negative offset (`nowhere`).
 func (b flatBuffer) slot(table, field int64) int64 {
 	slots := table - int64(int32(b.number(table, 4)))
 	offset := b.number(slots+4+2*field, 2)
@@ -130,7 +130,8 @@ func (b flatBuffer) slot(table, field int64) int64 {
 	return table + offset
 }
 
-// child follows a path of fields through nested tables and returns the final offset.
+// child descends through nested FlatBuffers tables, following one of the given fields at each
+// level. It returns the offset of the object that the last field points to.
 func (b flatBuffer) child(table int64, fields ...int64) int64 {
 	for _, field := range fields {
 		table = b.follow(b.slot(table, field))

@@ -16,7 +16,7 @@ type bareQuotes struct {
 	comma byte
 	last  byte // the previous byte
 	state quoteState
-	found bool // true if any quotation mark has been hidden
+	found bool // true once a quotation mark has been replaced with hiddenQuote
 }
 
 type quoteState int
@@ -30,7 +30,8 @@ const (
 	malformed
 )
 
-// hiddenQuote is the placeholder for a hidden quotation mark. This byte never occurs in UTF-8.
+// hiddenQuote temporarily replaces a quotation mark that encoding/csv must not see. This byte never
+// occurs in UTF-8.
 const hiddenQuote = "\xff"
 
 func newBareQuotes(r io.Reader, comma rune) *bareQuotes {
@@ -82,8 +83,8 @@ func (q *bareQuotes) restore(fields []string) {
 
 var errLongRow = errors.New("check for an unclosed quote")
 
-// limitedReader returns an error if a row exceeds limit bytes, so that an unclosed quote cannot
-// cause the whole file to be read into memory.
+// limitedReader returns an error if a row is longer than `limit` bytes, so that an unclosed quote
+// cannot cause the whole file to be read into memory.
 type limitedReader struct {
 	r           io.Reader
 	limit, left int

@@ -17,7 +17,7 @@ import (
 type delta struct {
 	imports []*ImportRecord // new contents of the changed import records
 	blocks  []blockDelta
-	values  map[string][]byte // changed values by name; nil means removed
+	values  map[string][]byte // the table's changed metadata values, by name; nil means removed
 	hints   map[FeedbackKey]uint64
 	// growth holds the extensions of the schema, as a JSON-encoded []columnDelta. It is nil if the
 	// schema is unchanged.
@@ -276,7 +276,8 @@ func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	return grown, reflect.DeepEqual(grownBy(before, grown), after)
 }
 
-// grownBy returns a copy of the schema (before) with the given column extensions applied.
+// grownBy returns a copy of the schema `before`, with the added categories and changed ranges from
+// `grown` applied.
 func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 	after := *before
 	after.Columns = slices.Clone(before.Columns)

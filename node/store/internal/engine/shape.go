@@ -21,13 +21,13 @@ type Shape struct {
 	// image holds the start and end index of the image's pixels within a row. It is zero if the
 	// schema has no image column.
 	image [2]int
-	// texts covers the columns that store original text. It maps each such column's start index
-	// within a row to its end index.
+	// texts has an entry for each column that stores original text. It maps the column's start
+	// index within a row to its end index.
 	texts map[int]int
 }
 
-// shapePrefix starts the name of each stored row layout. The table stores every Shape that its
-// blocks use as a named value.
+// shapePrefix is the prefix of the names under which a table stores its row layouts. The table
+// stores every layout (Shape) that its blocks use.
 const shapePrefix = "shape/"
 
 func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
@@ -80,8 +80,9 @@ func (sh *Shape) widen(from uint64, encoded []byte) (widening, error) {
 	r := canon.NewReader(encoded)
 	for r.More() {
 		column, width := sh.Columns[r.String()], r.Uint()
-		// A column must have the same width in both layouts. The exception is a column that now
-		// stores original text, which was narrower if it used to store only hashes.
+		// A column must have the same width in both layouts. The exception is a text column that
+		// has switched from storing hashes to storing the original text. It is wider in the new
+		// layout.
 		_, keepsText := sh.texts[column[0]]
 		if width == 0 || width > uint64(column[1]) || width < uint64(column[1]) && !keepsText {
 			r.Fail("a stored column is not in the schema, or has a different width")

@@ -15,8 +15,8 @@ const (
 	// rather than a time, or comes from a clock that was never set. Such clocks start in 1970,
 	// 1980, 2000 or 2001.
 	earliest = 1_009_843_200
-	// ahead is how far a row's timestamp may be after the row's arrival and still be plausible. One
-	// day allows for timestamps in the local time of any time zone.
+	// ahead is the maximum time by which a plausible row timestamp can be later than the row's
+	// arrival. One day allows for timestamps in the local time of any time zone.
 	ahead = day
 	// eastmost is the maximum offset by which a local time can be ahead of UTC.
 	eastmost = 14 * 60 * 60
@@ -56,10 +56,9 @@ const (
 	Undated         // the timestamp is missing, implausible or guessed
 )
 
-// timing returns a row's timestamp and how reliable that timestamp is. The claimed argument is the
-// reliability that the row's source reported. The result is less reliable if the value itself
-// requires that. For example, a date written as digits, such as 202003041630, cannot have a time
-// zone.
+// timing returns a row's timestamp and how reliable that timestamp is. `claimed` is the reliability
+// that the row's source reported. timing downgrades it if the value does not support the claim. For
+// example, a date written as digits, such as 202003041630, cannot have a time zone.
 func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Timing) {
 	at, ok := t.Of(row, arrived)
 	if !ok {
@@ -74,7 +73,7 @@ func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Ti
 
 // Born returns the time from which a row's age is measured. This is the row's own timestamp if that
 // is plausible, and otherwise the row's arrival time. If the node's clock was not set when the row
-// arrived, the since argument is used as the arrival time.
+// arrived, `since` is used as the arrival time.
 func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	if arrived < earliest {
 		arrived = since
@@ -85,10 +84,9 @@ func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	return arrived
 }
 
-// Latest returns the time up to which a tombstone must block rows in order to cover this erased
-// row. This is the later of the row's arrival time and its own timestamp. The timestamp is accepted
-// even if it is up to a year in the future, because the node's clock or the file's time zone may
-// have been wrong.
+// Latest returns the later of a row's arrival time and its own timestamp. When the row is erased,
+// its tombstone must block rows up to this time. The timestamp is accepted even if it is up to a
+// year in the future, because the node's clock or the file's time zone may have been wrong.
 func (t Times) Latest(row schemas.Row, arrived, now int64) int64 {
 	if at, ok := t.Of(row, max(arrived, now)+year); ok {
 		return max(at, arrived)

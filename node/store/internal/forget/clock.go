@@ -2,23 +2,26 @@ package forget
 
 import "cmp"
 
-// Clock protects rows from being destroyed because of a wrong clock. It tracks two times: the
-// node's current time, and the confirmed time, which is the latest time that is trusted to have
-// really passed. Expired rows are hidden according to the node's time, but destroyed only according
-// to the confirmed time. The zero value has not seen any reading yet.
+// Clock protects rows from being destroyed because of a wrong clock. It tracks the node's current
+// time and a confirmed time, which is the latest time that is trusted to have really passed. Rows
+// are hidden once they have expired by the node's time, but destroyed only once they have expired
+// by the confirmed time. The zero value has not seen any reading yet.
 //
-// Time during which the node runs is confirmed immediately, and so are small jumps of the machine's
-// clock, such as an overnight shutdown. A larger jump is confirmed once the node has run for as
-// long as the jump. The node's time may be ahead of the machine's clock, for example if it comes
-// from the coordinators. Waiting never confirms a jump to such a time.
+// The confirmed time advances while the node runs. It also follows small jumps of the machine's
+// clock immediately, such as after an overnight shutdown. It follows a larger jump once the node
+// has run for the length of that jump.
+//
+// The node's time may come from the coordinators and be ahead of the machine's clock. A jump to a
+// time that the machine's clock does not support is not confirmed by waiting.
 type Clock struct {
-	// Since is the first time that was confirmed (see Clock). It is 0 if no time has been confirmed
-	// yet.
+	// Since is the time at which the Clock first trusted the node's time. It is 0 if that has not
+	// happened yet.
 	Since int64 `json:"since"`
 	// Seen is the node's time at the last reading, or Confirmed if that is later.
 	Seen int64 `json:"seen"`
 	// Confirmed is the latest time that is trusted to have really passed. If the machine's clock is
-	// set back, Confirmed follows it only after the node has run for a day with the earlier time.
+	// set back, this time moves back too, but only after the node has run for a day with the
+	// changed clock.
 	Confirmed int64 `json:"confirmed"`
 	// Waited is the number of seconds for which the node has run since the last large jump of its
 	// clock.
@@ -37,8 +40,8 @@ type Reading struct {
 // minutes behind it.
 func (r Reading) Shared() bool { return r.Machine >= r.Node-agree }
 
-// agree is the number of seconds by which the machine's clock may lag the node's time and still
-// count as agreeing with it.
+// agree is a tolerance in seconds. The machine's clock confirms the node's time if it is at most
+// this far behind.
 const agree = 120
 
 // Tolerance returns the largest clock jump, in seconds, that is trusted immediately. It is a tenth
@@ -98,14 +101,14 @@ type Hold struct {
 	Waited int64 `json:"waited"` // seconds for which the node has run since the delay started
 }
 
-// Release determines which expired rows of a table may be destroyed. Rows older than the cutoff
-// have expired according to the confirmed time (see Clock). The suspicious argument is true if
-// their expiry looks like a mistake, in which case a delay starts. Release returns the updated
-// Hold, and the time before which rows may be destroyed.
+// Release determines which expired rows of a table may be destroyed. Rows older than `cutoff` have
+// expired according to the confirmed time (see Clock). Pass true for `suspicious` if their expiry
+// looks like a mistake. This starts a delay, during which no rows may be destroyed. Release returns
+// the updated Hold and the time `upTo`. Rows older than `upTo` may be destroyed.
 //
-// When the delay ends, only two groups of rows may be destroyed: those that had expired when it
-// started, and those that expired while the node has run since then. Shortening the retention
-// period near the end of the delay therefore does not destroy more rows.
+// When the delay ends, `upTo` is at most the cutoff from the start of the delay, plus the time for
+// which the node has run since then. Shortening the retention period near the end of the delay
+// therefore does not destroy more rows.
 func (h Hold) Release(cutoff int64, suspicious bool) (next Hold, upTo int64) {
 	// If the cutoff has moved back, the retention period or the clock was corrected, so cancel the
 	// delay.

@@ -94,19 +94,19 @@ type batchWriter struct {
 	src     *Source
 	token   string
 	shares  engine.Shares
-	// growth tracks the categories and ranges that the batch would add to the schema. Its extended
-	// schema describes the rows until the admit method updates the transaction's schema.
+	// growth tracks the categories and ranges that the batch would add to the schema, in its own
+	// copy of the schema. The rows use that copy until batchWriter.admit updates the transaction's
+	// schema.
 	growth *growth.Growth
 	digest string
 	rows   []schemas.Row
 	lines  []int
 	absent [][]int // for each row, the indexes of the columns that the input lacks
 
-	// timings holds the reliability of each input row's timestamp. Unlike the rows field, it still
-	// includes the rows that the admit method drops.
+	// timings holds the reliability of each input row's timestamp. Unlike the `rows` field, it
+	// keeps its entries for the rows that batchWriter.admit drops.
 	timings []forget.Timing
-	// numbers holds the position in the input, counting from 1, of each row that the admit method
-	// keeps.
+	// numbers holds the input position of each row that batchWriter.admit keeps, counting from 1.
 	numbers []int
 	// firstStored is the Unix time at which the batch was first stored. It is meaningful only if
 	// this call is a retry (Already is true).
@@ -115,7 +115,8 @@ type batchWriter struct {
 	// earlier arrival time.
 	arrived int64
 
-	// corrects is true if the batch corrects stored numbers that had caused a validation warning.
+	// corrects is true if the batch fixes stored numeric values that had caused a validation
+	// warning.
 	corrects bool
 }
 

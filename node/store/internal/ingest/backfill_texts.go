@@ -20,9 +20,9 @@ import (
 // again fills in (backfills) the text. In a table with a key, the upsert does this when it replaces
 // the rows.
 
-// hashedTextsValue is the name of a stored value that lists text columns. Each listed column
-// switched from hashes to raw text when the table already had rows, so older rows may lack the
-// text.
+// hashedTextsValue is the name under which a table stores a list of text columns. These columns
+// switched from storing hashes to storing raw text when the table already had rows, so older rows
+// may lack the text.
 const hashedTextsValue = "hashed texts"
 
 // hashedColumns lists the text columns in which older rows may have only hashes.
@@ -81,7 +81,8 @@ func noteHashedColumns(tx *table.Tx, next *schemas.Schema) error {
 	return tx.PutJSON(hashedTextsValue, names)
 }
 
-// lack reports whether a row has hashes instead of text in any of the columns.
+// lack reports whether the row is missing the raw text of any of these columns and has only its
+// hashes.
 func (all hashedColumns) lack(row schemas.Row, _ *engine.Meta) bool {
 	return slices.ContainsFunc(all, func(c hashedColumn) bool { return c.lacks(row) })
 }
@@ -157,13 +158,14 @@ func (im *Importer) mayGainTexts(r *engine.Import) bool {
 }
 
 // backfillTexts fills in the raw text of stored rows that have only hashes. It copies each text
-// from a row of the file that has the same hashes and other values. The stored rows keep their
-// import, split and arrival time. It adds the file's matched rows to the paired argument, and
-// returns their number.
+// from the matching row of the file, which has the same hashes and the same values in the other
+// columns. The stored rows keep their import, split and arrival time. backfillTexts adds the file's
+// matched rows to the set `paired`, and returns their number.
 //
-// If the same file was imported before (old), the file is compared only with that import. Otherwise
-// an import's rows are filled in only if there is strong evidence that the file contains the same
-// rows. A new row that is mistaken for a stored row would be lost.
+// If the same file was imported before, `old` is that import, and only its rows are compared.
+// Otherwise an import's rows are filled in only if there is strong evidence that the file contains
+// the same rows. This caution is needed because a new row would be lost if it were mistaken for a
+// stored row.
 func (f *fileWriter) backfillTexts(
 	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
 ) (int, error) {

@@ -31,9 +31,9 @@ func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grow
 	})
 }
 
-// rebaseGrowth is like growSchema, but takes an iterator function instead of a slice. The iterator
-// must pass every row to the adopt callback, which converts the row. The iterator is not called if
-// the rows need no conversion.
+// rebaseGrowth is like growSchema, but takes an iterator (`each`) instead of a slice of rows. The
+// iterator must call `adopt` on every row to convert it. The iterator is not called if the rows
+// need no conversion.
 func rebaseGrowth(
 	tx *table.Tx, g *growth.Growth, each func(adopt func(schemas.Row) error) error,
 ) (growth.Grown, error) {
@@ -82,7 +82,7 @@ func (f *fileWriter) grow(ctx context.Context) (grown growth.Grown, err error) {
 	return grown, err
 }
 
-// convert applies edit to all staged rows and reports whether any row changed.
+// convert calls `edit` on every staged row and reports whether any row changed.
 func (f *stagedRows) convert(
 	ctx context.Context, edit func(schemas.Row) error,
 ) (changed bool, _ error) {

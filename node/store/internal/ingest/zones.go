@@ -32,12 +32,12 @@ func hasTimeParts(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
-// withDefaultZone returns the schema to store for an empty table. If the given schema has no time
-// zone, it gets the zone that prediction requests currently use. The held argument is the table's
+// withDefaultZone returns the schema to store for an empty table. If the schema `given` has no time
+// zone, the result uses the zone that prediction requests currently use. `held` is the table's
 // current schema, or nil for a new table.
 //
-// For a new table, UTC is treated like a missing zone and is replaced with the zone of a served
-// release. The reason is that schema inference writes UTC by default.
+// Schema inference writes UTC by default. For a new table, UTC is therefore treated as a missing
+// zone, and is replaced with the zone of a release that the node serves.
 func (im *Importer) withDefaultZone(held, given *schemas.Schema) *schemas.Schema {
 	switch named := given.Zone() != ""; {
 	case !hasTimeParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):

@@ -20,16 +20,17 @@ import (
 // day on which it was first seen).
 const (
 	keyIndexName = "keys"
-	// keyCoverageName is the name of the value that holds a keyCoverage. The value is missing or
-	// empty until the stored rows have been indexed.
+	// keyCoverageName is the name under which a table stores its keyCoverage record. The record is
+	// missing or empty until the stored rows have been indexed.
 	keyCoverageName = "keys/cover"
 )
 
 // keyCoverage describes which stored rows the key index covers.
 type keyCoverage struct {
 	Columns []string `json:"columns"` // the key columns
-	// Keyless is the Block.Place of the last block that contains rows without a key. Such rows were
-	// stored before the key columns were added. It is 0 if there is no such block.
+	// Keyless is the sequence number of the last block that contains rows without a key, or 0 if
+	// there is no such block. Rows have no key if they were stored before the key columns were
+	// added.
 	Keyless uint64 `json:"keyless"`
 	// Copies is the number of stored rows that have the same key as an earlier row. Only the
 	// earliest is indexed.
@@ -42,8 +43,9 @@ type KeyIndex struct {
 	keyCoverage
 	tx   *Tx
 	keys *schemas.Keys
-	// fresh holds the entries that Note has recorded and Flush has not written yet. Each record
-	// contains the key, the Block.Place and the first-seen time.
+	// fresh holds the entries that KeyIndex.Note has recorded but KeyIndex.Flush has not written
+	// yet. Each entry has a row's key, the sequence number of its block, and the time when the key
+	// was first seen.
 	fresh *sorter.Sorter
 
 	// unknownUntil is the Unix time until which new keys get UnknownFirstSeen after a restore. It
@@ -97,10 +99,9 @@ func (tx *Tx) InvalidateKeyIndex(next *schemas.Schema) error {
 	return tx.PutValue(keyCoverageName, nil)
 }
 
-// invalidateCopies runs before a commit. It matters only for a table in which several rows have the
-// same key. Only one of those rows is indexed, and a transaction that destroys or repairs rows may
-// remove that row but leave its duplicates. After such a transaction, the key index is therefore
-// marked as stale.
+// invalidateCopies marks the key index as stale if the transaction destroys or repairs rows in a
+// table that has duplicate keys. Only one row is indexed for each key, and the transaction may
+// remove that row but leave its duplicates. invalidateCopies runs before a commit.
 //
 // A damaged keyCoverage record is ignored, because it must not prevent rows from being destroyed.
 func (tx *Tx) invalidateCopies() error {
@@ -142,9 +143,11 @@ func (tx *Tx) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 // Close releases the temporary files.
 func (x *KeyIndex) Close() { x.fresh.Close() }
 
-// Find returns the entry for a key. If the key is missing but lies in a range in which the index
-// lost entries to damage, the table may have seen it before. Find then reports it as found, with a
-// Place of 0 (no stored row) and with UnknownFirstSeen.
+// Find returns the index entry for a key.
+//
+// Damage may have destroyed the entries for some ranges of keys. If a missing key lies in such a
+// range, the table may have had it before, so Find reports it as found. The returned entry refers
+// to no stored row (Place is 0), and its first-seen time is UnknownFirstSeen.
 func (x *KeyIndex) Find(key keyindex.Key) (keyindex.Entry, bool, error) {
 	e, found, err := x.Index.Find(key)
 	if !found && err == nil && slices.ContainsFunc(x.gaps, key.In) {
@@ -174,8 +177,8 @@ func (x *KeyIndex) indexStoredRows(ctx context.Context) error {
 	return x.tx.PutValue(keyCoverageName, cover)
 }
 
-// Note records that the block with the given Block.Place received a row with the given key. Find
-// sees the entry only after Flush.
+// Note records that a row with the given key was added to the block with sequence number `place`.
+// KeyIndex.Find does not see the entry until Flush is called.
 func (x *KeyIndex) Note(key keyindex.Key, place uint64, first int64) error {
 	return x.fresh.Add(KeyRecord(key, x.fresh.Len(), place, uint64(first)))
 }
@@ -220,10 +223,10 @@ func (x *KeyIndex) Append(
 	return place, x.Note(key, place, m.FirstSeen)
 }
 
-// keyGapsName is the name under which a table stores the ranges of keys in which its key index lost
-// entries to damage. A key in such a range may belong to a row that was stored once and then
-// removed. Without this list, that row would get a new first-seen day if it were imported again,
-// and so a second privacy budget. See KeyIndex.Find.
+// keyGapsName is the name under which a table stores the key ranges whose index entries were lost
+// to damage. A key in such a range may belong to a row that was stored and later removed. If that
+// row is imported again, it must not be treated as new, because that would give it a second privacy
+// budget. See KeyIndex.Find.
 const keyGapsName = "key gaps"
 
 func (tx *Tx) keyGaps() (gaps []keyindex.Gap, err error) {

@@ -66,7 +66,7 @@ func (c *pullCommand) Run(ctx context.Context, t *cli.Terminal) error {
 }
 
 // withEncoders downloads the text encoders that a model uses, and returns the model file with those
-// encoders embedded. The head argument holds the bytes of the model file without encoders.
+// encoders embedded. `head` is the model file without encoders.
 func withEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, head []byte,
 ) ([]byte, error) {
@@ -83,8 +83,8 @@ func withEncoders(
 	return files.Attach(head, m.Schema)
 }
 
-// fetchEncoders downloads the schema's text encoders from the coordinators and adds them to the
-// files argument.
+// fetchEncoders downloads the schema's text encoders from the coordinators and adds them to
+// `files`.
 func fetchEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, s *schemas.Schema,
 	files *encoderloader.Files,
