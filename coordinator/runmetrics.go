@@ -20,9 +20,9 @@ type runMetrics struct {
 	failed, overdue, age *prometheus.Desc
 
 	mu sync.Mutex // guards due
-	// The due map holds the time at which each recurring job's run was due, in Unix milliseconds.
-	// The state has no such time during a job's first run. The time at which this collector first
-	// saw the job is then used instead.
+	// `due` maps each recurring job to the time at which its run was scheduled to start, in Unix
+	// milliseconds. The replicated state does not record this time for a job's first run. For that
+	// run, the map holds the time at which this collector first saw the job.
 	due map[string]int64
 }
 

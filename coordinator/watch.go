@@ -30,8 +30,8 @@ func (c *Coordinator) watch(ctx context.Context) {
 	}
 }
 
-// report compares an earlier and a later version of the replicated state, and notifies the Observer
-// of the changes to jobs and releases.
+// report notifies the Observer of the changes to jobs and releases. It finds them by comparing two
+// versions of the replicated state, `old` and `now`.
 func (c *Coordinator) report(old, now *state.State) {
 	for name, j := range now.Jobs {
 		if was := old.Jobs[name]; was != j {
@@ -63,9 +63,9 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	}
 }
 
-// retainedRounds returns the rounds in an earlier version of a job (was), omitting the old rounds
-// that the current version (now) has removed. The indexes in the result therefore match those of
-// now.Rounds. The earlier version may be nil.
+// retainedRounds returns the rounds of an earlier version of a job (`was`), without the old rounds
+// that the current version (`now`) has discarded. A round therefore has the same index in the
+// result as in now.Rounds. `was` may be nil.
 func retainedRounds(was, now *state.Job) []*state.Round {
 	if was == nil {
 		return nil

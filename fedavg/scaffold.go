@@ -39,8 +39,8 @@ func (s Scaffold) Local(l *Local) error {
 	if err != nil {
 		return err
 	}
-	// travel is the total length of the node's steps. The SCAFFOLD paper writes it as K·η, the
-	// number of steps times the learning rate.
+	// `travel` is the total length of the node's training steps. The SCAFFOLD paper writes it as
+	// K·η, the number of steps times the learning rate.
 	travel, err := l.Config.Travel(done.Steps, 0)
 	if err != nil || travel == 0 {
 		return err

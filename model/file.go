@@ -24,8 +24,8 @@ type format interface {
 	onnx(ONNXOptions) ([]byte, error)
 }
 
-// These variables state the capability that a kind of model needs in order to be stored in each
-// file format: choir's own format, or the format that keeps an external trainer's tensors.
+// Each file format can store only models with a certain capability. These variables state that
+// requirement for choir's native format and for the format of external trainers.
 var (
 	nativeFormatNeeds = capability.Part{Name: "a model file in choir's native format",
 		Needs: capability.Native, Instead: "use the model file of a release"}
@@ -126,8 +126,8 @@ func CheckFile(b []byte) error {
 }
 
 // checkSupports returns an error if this kind of network cannot be stored in the given file format.
-// capability.Check wraps its error with the name of a job setting. That wrapper is removed, because
-// no job is involved here.
+// The error from capability.Check is unwrapped, because its outer layer names a job setting and no
+// job is involved here.
 func (n *Network) checkSupports(format capability.Part) error {
 	return errors.Unwrap(capability.Check(format, n.compiled.Part))
 }

@@ -32,7 +32,7 @@ type Result struct {
 
 	// Figures holds the task's metrics for the final model on the test set, by name.
 	Figures map[string]float64 `json:"figures,omitempty"`
-	Decides string             `json:"-"` // name of the primary metric, which quality gates compare
+	Decides string             `json:"-"` // name of the primary metric, which the quality gates check
 
 	// Metrics holds a trainer's custom metrics, as means weighted by example count. It contains the
 	// metrics of the last evaluation and, under the names train.NAME, the training metrics of the
@@ -45,8 +45,8 @@ type Result struct {
 	// model. Results from older versions lack this field.
 	ServerDiverged bool `json:"server_diverged,omitempty"`
 
-	// The following fields are set if the run uses stop_early or "release: best". ModelDigest,
-	// Final and Figures then describe the released round.
+	// The following fields are set if the run uses stop_early or "release: best". In that case, the
+	// fields ModelDigest, Final and Figures describe the round whose model was released.
 	ReleasedRound int          `json:"released_round,omitempty"`
 	Validation    []Validation `json:"validation,omitempty"` // validation metrics of each round
 	// validation metrics of the released round

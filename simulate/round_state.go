@@ -45,7 +45,8 @@ func (c *roundState) failure() error {
 	return nil
 }
 
-// record records that a node has computed its update for a round, or that it failed with err.
+// record stores the outcome of a node's work in a round: either the node computed its update, or it
+// failed with err.
 func (b *testbed) record(c *roundState, name string, err error) {
 	b.mu.Lock()
 	if err == nil {
@@ -67,9 +68,9 @@ func waitForEnd(ctx context.Context) (*fedavg.Update, error) {
 	return nil, ctx.Err()
 }
 
-// failRoundOnError wraps forge, which computes a Byzantine node's malicious update. If forge fails,
-// the wrapper reports the round as failed and blocks until the run ends. For an honest node, forge
-// is nil, and failRoundOnError returns nil.
+// failRoundOnError wraps the function that computes a Byzantine node's malicious update (`forge`).
+// If that function fails, the wrapper reports the round as failed and blocks until the run ends.
+// For an honest node, `forge` is nil, and so is the result.
 func (b *testbed) failRoundOnError(
 	c *roundState, forge func(ctx context.Context) (*fedavg.Update, error),
 ) func(ctx context.Context) (*fedavg.Update, error) {

@@ -79,10 +79,13 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 	return nil
 }
 
-// readBatch converts a proposed batch of updates, and runs the checks that do not depend on its
-// round. The digests must be valid, and the nodes must be sorted by name. A majority of the current
-// coordinators must store the batch, including the one that summed it. A copy on any other machine
-// does not count.
+// readBatch converts an AcceptBatch command to a Batch. It makes the checks that do not depend on
+// the round:
+//
+//   - The digests must be valid, and the nodes must be sorted by name.
+//   - A majority of the current coordinators must store the batch. Copies on other machines are
+//     ignored.
+//   - The coordinator that summed the batch must be among those that store it.
 func (t *transition) readBatch(
 	c *choirv1.AcceptBatch,
 ) (b Batch, accepted []audit.Accepted, err error) {
@@ -124,9 +127,10 @@ func (t *transition) readBatch(
 	return b, accepted, nil
 }
 
-// sharedUpdate checks that no two nodes in a round have an update with the same digest. It returns
-// the first node in accepted that has such a duplicate, or "" if there is none. Valid updates
-// always differ, because each contains its node's name, so an audit would reject a duplicate.
+// sharedUpdate looks for duplicate update digests in a round. It returns the first node in
+// `accepted` whose update has the same digest as another node's, or "" if there is none. Valid
+// updates always differ, because each contains its node's name. An audit would therefore reject a
+// duplicate.
 func (r *Round) sharedUpdate(accepted []audit.Accepted) string {
 	// Build the lookup map from the new batch rather than from the whole round, which may have
 	// thousands of updates.

@@ -83,11 +83,11 @@ func (e Evaluation) Better(labelTask task.Task, than Evaluation) bool {
 func (e *Evaluation) dropHistograms() { e.Positives, e.Negatives, e.Sums = nil, nil, nil }
 
 // readEvaluation validates the summed evaluation in a Raft command and converts it to an
-// Evaluation. It rejects a sum over fewer nodes than the minimum cohort. The updates argument is
-// the number of updates in the round, or 0 for an evaluation on public rows.
+// Evaluation. It rejects a sum over fewer nodes than the minimum cohort. `updates` is the number of
+// updates in the round, or 0 for an evaluation on public rows.
 //
-// Commands from older versions of choir do not record how many nodes had examples. For them, Nodes
-// is the number of updates.
+// Commands from older versions of choir do not record how many nodes had examples. For these
+// commands, Evaluation.Nodes is set to the number of updates.
 func (t *transition) readEvaluation(
 	labelTask task.Task, s *choirv1.EvaluationSum, updates, minimum uint32,
 ) (e Evaluation, err error) {
@@ -172,8 +172,8 @@ func checkNodes(s *choirv1.EvaluationSum, updates, minimum uint32) error {
 	return nil
 }
 
-// addMetrics computes an evaluation's metrics from its sums. Protocol version 1 supports only the
-// AUC, and uses 0.5 if all examples were of the same class.
+// addMetrics computes an evaluation's metrics from its sums. Under protocol version 1, the only
+// metric is the AUC, which is set to 0.5 if all examples were of the same class.
 func (t *transition) addMetrics(labelTask task.Task, e *Evaluation) {
 	counts := e.counts()
 	if !protocol.AllLabelKinds.In(t.Speaks()) {

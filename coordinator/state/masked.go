@@ -42,8 +42,9 @@ func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 type countingRules interface {
 	accept(Batch) error
 	cut() error
-	// charge handles the Charge command, after which the coordinators may read the round's results.
-	// It returns the nodes whose updates are revealed, because these nodes spend budget.
+	// charge handles the Charge command, which spends the round's privacy budget. After this
+	// command, the coordinators may read the round's results. charge returns the nodes that must
+	// spend budget, which are those whose updates are revealed.
 	charge(*choirv1.Charge) ([]string, error)
 	close(*choirv1.CloseRound) error
 }
@@ -127,9 +128,9 @@ func (m maskedRules) checkStep(s choirv1.Step) error {
 	return nil
 }
 
-// advance moves the round to step s of secure aggregation. The nodes argument is the number of
-// nodes that are still participating. If it is below the minimum cohort, advance returns an error,
-// which describes these nodes with the text in the what argument.
+// advance moves the round to step s of secure aggregation. It returns an error if the number of
+// remaining participants (`nodes`) is below the minimum cohort. `what` names these participants in
+// the error message, for example "sharers".
 func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	if nodes < m.spec.MinimumCohort {
 		return fmt.Errorf("%w: there are %d %s, but the minimum cohort is %d",
@@ -141,7 +142,7 @@ func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 
 // fixGroups ends the first step of a masked round, in which nodes announce their keys. It assigns
 // the nodes to secure aggregation groups. From then on, the round waits for every group member,
-// even if there are more members than its original goal.
+// even if that is more nodes than the round originally needed.
 func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 	m, err := t.editMasked(c.Key, c.Term, choirv1.Step_STEP_KEYS)
 	if err != nil {
@@ -223,8 +224,8 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 				ErrCohort, i+1)
 		}
 		g.Sharers, g.Sets = set, setsWithin(g.Sets, set)
-		// Add these fixed sets to the job now. This is the last command before the coordinators can
-		// learn the sum of a set's evaluations.
+		// Record the group's fixed sets of nodes in the job now. After this command, the
+		// coordinators may be able to unmask the sum of each set's evaluations.
 		for _, within := range g.Sets {
 			m.j.addFixedSet(sets, g.Names(within))
 		}

@@ -283,14 +283,15 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.Reason.text":        protocol.ReasonCodes,
 }
 
-// Needs returns the oldest protocol version that supports all fields of a command. An older version
-// of choir stops at a log entry with unknown fields, so the command must not be proposed until all
-// coordinators support that version.
+// Needs returns the oldest protocol version that supports all fields of a command. The command must
+// not be proposed until all coordinators support that version. A coordinator that does not know a
+// field would stop applying the log at that command.
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
 	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
-	// Turning off the student model requires newer coordinators but not newer nodes. It is
-	// therefore checked here instead of in SpecNeeds.
+	// A job that disables the student model needs a newer protocol version on the coordinators
+	// only. The check is therefore here and not in SpecNeeds, which returns the version that nodes
+	// need.
 	if jobspec.DisablesStudent(spec) {
 		return max(needed, protocol.PredictionGates.Version())
 	}
@@ -305,8 +306,9 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	// This result deliberately ignores the version that the student model needs. Including it could
-	// reject a job that an existing log has accepted, and that log would no longer replay.
+	// This branch deliberately leaves out jobspec.StudentNeeds, the protocol version that the
+	// student model requires. Adding it could reject a job that an existing Raft log has already
+	// accepted. That log could then no longer be replayed.
 	if later > protocol.Oldest {
 		return max(base, later)
 	}
@@ -436,8 +438,8 @@ func writtenByNewer(c *choirv1.Command) bool {
 		hasNewKeys(spec.GetAlgorithm(), &fedavg.Settings{})
 }
 
-// hasNewKeys reports whether the JSON in b has keys that the type of the into argument does not
-// define. It returns false if b cannot be decoded into that type at all.
+// hasNewKeys decodes the JSON in b into the value `into`, and reports whether the JSON has keys
+// that this value's type does not define. It returns false if b cannot be decoded at all.
 func hasNewKeys(b []byte, into any) bool {
 	if len(b) == 0 || json.Unmarshal(b, into) != nil {
 		return false

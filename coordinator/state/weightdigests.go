@@ -49,8 +49,9 @@ func (s *State) recallsWeights(o *audit.Order, weights Digest) bool {
 		slices.ContainsFunc(o.Blobs, func(b [32]byte) bool { return s.WeightsOf(b) == weights })
 }
 
-// recordWeights writes the weight digests in c to the audit log, except those that the state
-// already has. If the keep argument is true, it also stores them in the state. c may be nil.
+// recordWeights writes the digests of model weights in c to the audit log. It skips digests that
+// the state already has. If `keep` is true, it also stores the new digests in the state. c may be
+// nil.
 func (t *transition) recordWeights(c *choirv1.Weights, keep bool) error {
 	if c == nil {
 		return nil

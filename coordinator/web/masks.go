@@ -130,9 +130,9 @@ func namesByGroup(s *state.State, index uint64, rec audit.Record) []field {
 	return []field{f}
 }
 
-// membersAt returns the node names in each secure aggregation group, for the attempt to which the
-// audit record at index belongs. It searches the log backwards for the record that opened that
-// attempt.
+// membersAt returns the node names in each secure aggregation group of one attempt. `index` is the
+// position of one of that attempt's records in the audit log. membersAt searches backwards from
+// there to the record that opened the attempt.
 func membersAt(s *state.State, index uint64, job string) [][]string {
 	fixed := &audit.GroupsFixed{}
 	for i := index + 1; i > 0; i-- {

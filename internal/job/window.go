@@ -14,7 +14,7 @@ import (
 	"choir.example/model"
 )
 
-// windowDays returns the value of the window key in days, or 0 if it is not set.
+// windowDays returns the job's `window` setting in days, or 0 if it is not set.
 func (d *Description) windowDays() (int, error) {
 	if d.Window == "" {
 		return 0, nil
@@ -38,9 +38,9 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	}
 	runs := 1
 	if d.Every != 0 {
-		// A job whose runs are less than a minute apart is rejected later, with its own error
-		// message. Assume at least a minute here, so that such a job does not fail on the number of
-		// rounds first.
+		// Treat the interval between runs as at least a minute. A shorter interval is rejected
+		// later with a specific error message, and should not trigger the error about too many
+		// rounds below.
 		runs = mechanism.MaxRunsPerRow(p.Window, max(d.Every, time.Minute))
 	}
 	rounds := min(d.Rounds, 1e6) * uint64(runs)
@@ -59,17 +59,17 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 // is lowered if more than this many rounds can read the same row; see recurringRate.
 const fullRateRounds = 15
 
-// recurringRate returns the learning rate of a recurring private job. The runs and rounds arguments
-// are the total numbers of runs and rounds that read each row. For other jobs it returns the rate
-// in the settings. s.Privacy must come from protect.Plan.
+// recurringRate returns the learning rate of a recurring private job. For other jobs, it returns
+// the rate in the settings. `runs` and `rounds` are the total numbers of runs and rounds that read
+// each row. s.Privacy must come from protect.Plan.
 //
 // DP-SGD's default rate suits a job with few rounds. A recurring job has time to converge, and
-// benefits from smaller steps, which average out the noise. The rate is therefore divided by the
-// square root of the number of rounds.
+// benefits from smaller steps, which average out the noise. The default rate is therefore scaled in
+// proportion to 1/√rounds.
 //
-// More rounds also need more noise. At high noise, this lowers the default rate by the same factor
-// a second time. The rate is then inversely proportional to the number of rounds, so the total step
-// length over all rounds that read a row stays about the same.
+// More rounds also need more noise, and at high noise the default rate itself is proportional to
+// 1/√rounds. The result is then proportional to 1/rounds, so the total length of all steps stays
+// about the same.
 func recurringRate(s fedavg.Settings, runs, rounds int) float64 {
 	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
 	if runs < 2 || rounds <= fullRateRounds || part.Has(capability.Rereading) ||

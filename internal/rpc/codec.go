@@ -8,7 +8,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/encoding"
-	_ "google.golang.org/grpc/encoding/proto" // registers the codec that ours extends
+	// registers gRPC's default protobuf codec, which this package wraps
+	_ "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -31,7 +32,8 @@ func newCodec() codec { return codec{encoding.GetCodecV2("proto"), newBufferPool
 // pooled buffer before sending it.
 type Copied struct{ *choirv1.BlobChunk }
 
-// Marshal writes the chunk first, and the message's other fields after it.
+// Marshal encodes a message. If the message carries a chunk of data, the chunk is encoded before
+// the other fields.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	var field protowire.Number
 	var chunk, rest []byte
@@ -90,8 +92,8 @@ func merge(m proto.Message, rest []byte) error {
 }
 
 // firstBytes returns the value of a message's first field and the bytes that follow it. It returns
-// nil if the first field is malformed or does not have the given field number. The room argument is
-// a buffer that is reused for the value if it is large enough.
+// nil if the first field is malformed or does not have the given field number. The value is stored
+// in the buffer `room` if it fits there.
 func firstBytes(data mem.BufferSlice, field protowire.Number, room []byte) (chunk, rest []byte) {
 	r := data.Reader()
 	defer r.Close()

@@ -76,8 +76,8 @@ func convertWeights(folder fs.FS, d *encoderConfig) (*weightConverter, error) {
 	return w, nil
 }
 
-// get returns tensor[:rows] of the named tensor, converted to float32. The tensor's remaining
-// dimensions must match the given shape. Once an error has been recorded in w.err, get returns nil.
+// get returns the first `rows` rows of the named tensor, converted to float32. The tensor's other
+// dimensions must match `shape`. Once an error has been recorded in w.err, get returns nil.
 func (w *weightConverter) get(name string, rows int, shape ...int) []float32 {
 	t, has := w.from[name]
 	if !has {
@@ -131,9 +131,9 @@ func (w *weightConverter) norm(name, from string) {
 	}
 }
 
-// dense writes one fully connected layer to the encoder file. The last arguments name one or more
-// layers of the source model. They are merged into a single layer whose output is the concatenation
-// of their outputs.
+// dense writes one fully connected layer to the encoder file. `from` names one or more layers of
+// the source model. Several layers are merged into one, whose output is the concatenation of their
+// outputs.
 func (w *weightConverter) dense(name string, inputs, outputs int, from ...string) {
 	var weights, bias []float32
 	for _, one := range from {
@@ -188,9 +188,11 @@ func (w *weightConverter) file() ([]byte, error) {
 }
 
 // alignedParts encodes the tensors as a safetensors file, and returns the file as byte slices to
-// concatenate. The packed int8 weights must start on cache-line boundaries. To achieve this, it
-// puts the tensors whose size is a multiple of a cache line first. It also pads the header to such
-// a multiple, by appending spaces to the description in the metadata.
+// concatenate.
+//
+// Packed int8 weights must start on a cache-line boundary. The header is therefore padded to a
+// whole number of cache lines, by appending spaces to the description. The tensors that fill whole
+// cache lines come directly after it.
 func alignedParts(description string, all []safetensors.Tensor) ([][]byte, error) {
 	const line = 64
 	safetensors.Align(all)

@@ -18,7 +18,7 @@ type network struct {
 }
 
 type block struct {
-	qkv, attentionOut, up, down dense // qkv computes queries, keys and values
+	qkv, attentionOut, up, down dense // the qkv layer computes the attention queries, keys and values
 	attentionNorm, outputNorm   norm
 }
 

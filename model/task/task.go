@@ -38,9 +38,9 @@ type Task interface {
 	Figures() []Figure
 	// Score computes exact metrics directly from the outputs, rather than from sums over nodes.
 	Score(outputs, y []float32) ([]Value, error)
-	// Within reports whether a variant's primary metric is worse than the reference's by no more
-	// than a tolerance. ppm is the tolerance in millionths. The comparison is exact. It returns
-	// false if the metric is unknown.
+	// Within reports whether a variant is nearly as good as the reference model. The variant's
+	// primary metric may be worse by at most `ppm` millionths. The comparison is exact. The result
+	// is false if the metric is unknown.
 	Within(reference, variant *model.Evaluation, ppm int64) bool
 	// Answer converts rows of outputs to the tensors that the prediction server returns. If there
 	// are no rows, the tensors have no values but still have their names, types and widths.
@@ -49,12 +49,12 @@ type Task interface {
 
 // taskKind holds the two ways to get the Task for one kind of label: with a schema and without one.
 type taskKind struct {
-	// sums is a Task that needs no schema. It can only check an existing Evaluation and compute
-	// metrics from it.
+	// The `sums` field is a Task that needs no schema. This Task can only check an existing
+	// Evaluation and compute metrics from it.
 	sums Task
-	// of builds a Task from a schema, or returns an error if the schema is unsuitable. This Task
-	// can also evaluate outputs and convert them to predictions. stats is only used for a numeric
-	// label.
+	// The `of` function builds a Task from a schema, or returns an error if the schema is
+	// unsuitable. Unlike `sums`, the resulting Task can evaluate model outputs and convert them to
+	// predictions. `stats` is used only for a numeric label.
 	of func(s *schemas.Schema, stats *schemas.Statistics) (Task, error)
 }
 
@@ -99,8 +99,9 @@ func OfModel(m *model.Model) (Task, error) {
 // existing evaluation sums and compute metrics from them.
 func Of(s *schemas.Schema) (Task, error) { return For(s, nil) }
 
-// LabelKind returns the kind of the label in an encoded schema, or "" if there is no label. It
-// decodes nothing else, because schemas in logs may come from older or newer versions of choir.
+// LabelKind returns the kind of the label column in a JSON-encoded schema, or "" if there is no
+// label. It ignores the rest of the schema, which may have been written by an older or newer
+// version of choir.
 func LabelKind(schema []byte) schemas.Kind {
 	var s struct {
 		Label   string
@@ -129,9 +130,9 @@ func ByKind(kind schemas.Kind) Task {
 	return binaryTask{}
 }
 
-// ForClasses returns a task, without a schema, for a classifier with the given number of outputs.
-// One output means a boolean label, and more mean one output per class. The task has the same
-// limitations as one from ByKind.
+// ForClasses returns the task for a classifier with the given number of outputs. One output means
+// binary classification, and several mean multi-class classification. The task has no schema, so it
+// can only check existing evaluation sums and compute metrics from them.
 func ForClasses(classes int) Task {
 	if classes > 1 {
 		return multiclassTask{}
@@ -139,14 +140,15 @@ func ForClasses(classes int) Task {
 	return binaryTask{}
 }
 
-// A Predictor writes the outputs of each row, as model.Predictor does.
+// A Predictor computes a model's outputs for each input row. model.Predictor is one implementation.
 type Predictor interface {
 	Predict(x, outputs []float32)
 }
 
-// Asking adapts a prediction function that can fail, such as a call to an external trainer, to a
-// Predictor. After the first error it stops calling Ask, and its outputs are meaningless; check
-// Err. It is safe for concurrent use if Ask is.
+// Asking is a Predictor that wraps a prediction function that can fail (`Ask`), such as a call to
+// an external trainer. After the first error, `Ask` is no longer called and the outputs are
+// meaningless, so callers must check the Err method. The wrapper is safe for concurrent use if
+// `Ask` is.
 type Asking struct {
 	Ask func(x, outputs []float32) error
 	err atomic.Pointer[error]
@@ -171,9 +173,9 @@ func (a *Asking) Err() error {
 	return nil
 }
 
-// Outputs wraps a model's predictor for a task. The result excludes predictions that are invalid
-// for a row, such as items that the customer already has. Measure and Answer expect the outputs of
-// the wrapped predictor.
+// Outputs wraps a model's predictor so that it never predicts something that the task rules out,
+// such as an item that the customer already has. Task.Measure and Task.Answer must be given outputs
+// from this wrapper.
 func Outputs(t Task, p Predictor) Predictor {
 	if t, ok := t.(interface{ outputs(p Predictor) Predictor }); ok {
 		return t.outputs(p)
@@ -184,9 +186,9 @@ func Outputs(t Task, p Predictor) Predictor {
 // maxOutputsPerBatch is the maximum number of outputs that are evaluated at a time (16 MiB).
 const maxOutputsPerBatch = 1 << 22
 
-// Evaluate returns a model's evaluation sums over the examples x with labels y. The outputs
-// argument is the number of model outputs per example. The optional last argument lists the items
-// that each row's owner already has; see LeaveOut.
+// Evaluate returns a model's evaluation sums over the examples x with labels y. `outputs` is the
+// number of model outputs per example. The optional argument `has` lists the items that each row's
+// customer already has; see LeaveOut.
 func Evaluate(
 	t Task, p Predictor, outputs int, x, y []float32, has ...[]int32,
 ) (sum model.Evaluation) {
@@ -224,8 +226,8 @@ func EvaluateByBatch(
 	return sum
 }
 
-// EvaluateRows returns a model's evaluation sums over rows of its schema. owned holds the items
-// that each row owner already has, and may be nil.
+// EvaluateRows evaluates a model on rows that follow the model's schema, and returns the evaluation
+// sums. `owned` holds the items that each customer already has, and may be nil.
 func EvaluateRows(
 	m *model.Model, rows []schemas.Row, owned *schemas.Holdings,
 ) (model.Evaluation, error) {

@@ -42,7 +42,7 @@ type (
 	Appended = ingest.Appended
 	// Outcome is the true result (the label) for one row of a prediction request.
 	Outcome = ingest.Outcome
-	// Taken reports the changes that AddOutcomes made.
+	// Taken is the result of AddOutcomes. It describes the changes that the call made.
 	Taken = ingest.Taken
 )
 
@@ -66,7 +66,7 @@ type (
 	Sweep = retention.Sweep
 	// Expiry is the result of Expire for one table that has a retention period.
 	Expiry = retention.Expiry
-	// Keep sets the retention periods of rows, and the clocks that measure them.
+	// Keep specifies how long rows are retained, and which clocks measure that time.
 	Keep = table.Keep
 )
 
@@ -81,8 +81,8 @@ type (
 	Ledger = recovery.Ledger
 )
 
-// The splits. Train is used for training, Validation for evaluating models during rounds, and Held
-// is a test split for the node owner.
+// These constants name the splits. Train holds the training rows. Validation holds the rows on
+// which models are evaluated during rounds. Held holds test rows for the node owner's own use.
 const (
 	Train      = engine.Train
 	Validation = engine.Validation
@@ -99,7 +99,7 @@ const (
 const (
 	FileName       = engine.FileName
 	KeysFileName   = engine.KeysFileName
-	ErasedFileName = table.ErasedFileName // the tombstones of all tables
+	ErasedFileName = table.ErasedFileName // file that holds the tombstones of all tables
 )
 
 // FeedbackID is the id of the special import that holds the rows created from the reported outcomes

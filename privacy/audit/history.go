@@ -18,7 +18,7 @@ import (
 type history struct {
 	genesis *Genesis
 	root    *x509.Certificate // current root certificate
-	roots   []RootReport      // all roots, oldest first
+	roots   []RootReport      // all root certificates, oldest first
 	// officers holds the fingerprint of every officer key ever admitted. The value is false if the
 	// key has been replaced.
 	officers map[[32]byte]bool
@@ -32,8 +32,9 @@ type history struct {
 	tokenUses map[string]int
 	nodes     map[string]*Enrolled // enrolled nodes
 	revoked   map[string]bool      // revoked nodes
-	// issuers holds the certificate with which each coordinator issues other certificates, keyed by
-	// name. The genesis record has none for the initial coordinators.
+	// `issuers` maps each coordinator's name to the certificate with which it issues other
+	// certificates. The log's first record (Genesis) does not provide these certificates for the
+	// initial coordinators.
 	issuers map[string][]byte
 	// revokedCerts holds the fingerprints of revoked certificates and of removed coordinators'
 	// certificates.
@@ -43,8 +44,8 @@ type history struct {
 	models       map[string]uint64 // last released version of each model
 	releases     map[releaseKey]*Released
 	canaries     map[string]uint64 // version of each model's canary release
-	// announced is set while a RolledOut record has announced a new release and the Released record
-	// has not yet followed.
+	// `announced` holds a RolledOut record that announces a new release, until the matching
+	// Released record follows. It is nil at other times.
 	announced *RolledOut
 	// updates holds the digests of all accepted updates. An update's digest depends on its attempt
 	// and its node, so no digest may be accepted twice in the whole log.
@@ -60,7 +61,7 @@ type history struct {
 	// variant.
 	newest map[string]*Released
 
-	day      int64  // the log's last date, in days since 1970
+	day      int64  // the most recent date in the log, in days since 1970
 	previous Record // the record before the current one
 	// attributed is true once the log contains an Acted record. From then on, every action by a
 	// person needs such a record.
@@ -318,9 +319,9 @@ func (h *history) incident(r *Incident) error {
 	return nil
 }
 
-// tokenReused checks a record of a used token that was presented again with a different key. Each
-// use of a token can be reported only once. The record contains both keys and the sender's name.
-// The sender need not be enrolled.
+// tokenReused checks an incident in which a join token was redeemed with one public key and later
+// presented with another. The record contains both keys and the name of the second sender, who need
+// not be enrolled. Each use of a token can be reported only once.
 func (h *history) tokenReused(r *Incident) error {
 	if r.Job != "" || r.Round != 0 || r.Attempt != 0 ||
 		!differ(r.First, r.Second, ed25519.PublicKeySize) || h.tokenUses[string(r.First)] == 0 {

@@ -37,9 +37,10 @@ type JobTerms struct {
 	// value per Rényi order (a dp.Price), or is empty for a non-private job. See dp.Charges.
 	EntryPrice, RoundPrice, Budget []int64
 	Masks                          Masks // zero without secure aggregation
-	// FixedGroups and Repeats apply only to masked jobs. FixedGroups is true if the job's groups
-	// never change. Repeats is true if the round after a void training round would compute the same
-	// sum again. A run of such a job cannot continue after a void round.
+	// `FixedGroups` and `Repeats` apply only to masked jobs. `FixedGroups` is true if the job's
+	// secure aggregation groups never change. `Repeats` is true if a void training round would be
+	// followed by a round that computes the same sum. If `Repeats` is true, a run cannot continue
+	// after a void round.
 	FixedGroups, Repeats bool
 
 	Scope Scope
@@ -74,7 +75,7 @@ func (r *JobTerms) visit(v visitor) {
 // Masks holds the secure aggregation thresholds that a job uses or a policy requires. The zero
 // value means unmasked updates.
 type Masks struct {
-	HideAmong uint32 // minimum number of honest nodes in a sum
+	HideAmong uint32 // minimum number of honest nodes whose updates must be summed together
 	Colluders uint32 // number of nodes in a group that may collude with malicious coordinators
 }
 
@@ -83,7 +84,7 @@ func (m *Masks) visit(v visitor) {
 	v.uint32(&m.Colluders)
 }
 
-// Meets reports whether both thresholds are at least as high as those in minimum.
+// Meets reports whether m.HideAmong and m.Colluders are both at least as high as in `minimum`.
 func (m Masks) Meets(minimum Masks) bool {
 	return m.HideAmong >= minimum.HideAmong && m.Colluders >= minimum.Colluders
 }
@@ -166,8 +167,8 @@ func (r *JobTerms) String() string {
 	return text
 }
 
-// Unit describes the privacy unit of a private job, that is, what its epsilon protects. p is a
-// fedavg.Privacy.
+// Unit describes what the epsilon of a private job protects (the privacy unit). The type of p is
+// the same as fedavg.Privacy.
 func Unit(p mechanism.Privacy) string { return mechanism.Unit(p) }
 
 // Check validates the secure aggregation thresholds and the privacy costs. It uses only integer
@@ -223,10 +224,10 @@ func (r *JobTerms) checkPrices() error {
 
 // exceedsEpsilon reports whether the recorded budget lets a node spend more than the job's epsilon.
 //
-// If nodes share the noise, the two cannot be compared directly. The budget assumes that no other
-// node is honest, whereas the job's epsilon assumes that the other nodes are honest. exceedsEpsilon
-// then finds the number of rounds that the budget allows, computes their cost with honest nodes,
-// and compares that cost with the job's epsilon.
+// If nodes share the noise, the budget and the epsilon cannot be compared directly. The budget
+// assumes that no other node is honest, whereas the epsilon assumes that the other nodes are
+// honest. In that case, the function takes the number of rounds that the budget allows. It checks
+// whether these rounds cost more than the job's epsilon when the other nodes are honest.
 func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	a := newAccount(r)
 	if !a.Shared {
@@ -237,10 +238,10 @@ func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	return !a.Cost(a.Most).Within(dp.Budget(p.Epsilon*(1+1e-6), p.Delta))
 }
 
-// exceeds reports whether privacy cost a is greater than privacy cost b at any Rényi order.
-// Floating-point rounding differs between processors, so small differences are ignored. The
-// tolerance is about one billionth of a, plus one unit for each time that a was rounded (the
-// roundings argument).
+// exceeds reports whether privacy cost `a` is greater than privacy cost `b` at any Rényi order.
+// Small differences are ignored, because floating-point rounding differs between processors. The
+// tolerance is about one billionth of `a`, plus `roundings`, the number of times that `a` was
+// rounded.
 func exceeds(a, b dp.Price, roundings int64) bool {
 	for i := range a {
 		if a[i] > 0 && a[i]-a[i]>>30-roundings > max(b[i], 0) {
@@ -296,19 +297,20 @@ func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
 	return nil
 }
 
-// WrittenOff spends the privacy budget of a job's remaining rounds after the coordinators were
-// restored from a backup. There is one such record for each private job that had rounds left in the
-// backup. Any of those rounds may have run before the restore. Every node that the job may invite
-// is therefore charged for all of them.
+// WrittenOff is an audit record that is written after the coordinators are restored from a backup.
+// There is one for each private job that had rounds left in the backup. Those rounds may have run
+// between the backup and the restore. The record therefore charges their privacy cost to every node
+// that the job may invite.
 type WrittenOff struct {
 	Job string
-	// After is the number of the last training round that had closed in the backup. To is the
-	// number of the last planned training round.
+	// `After` is the number of the last training round that had closed when the backup was taken.
+	// `To` is the number of the last planned training round.
 	After, To uint64
 	Nodes     []string
-	// EveryMS and EveryRounds are set for a recurring job with a window. They are the pause between
-	// runs and the number of rounds per run. They determine how many runs the restore may have
-	// lost. A row is charged only for the lost runs that could have read it.
+	// EveryMS is the pause between runs, and EveryRounds is the number of rounds per run. Both are
+	// set for a recurring job that reads a window of recent days. They determine how many runs may
+	// have been lost in the restore. Each row is charged only for the lost runs that could have
+	// read it.
 	EveryMS, EveryRounds uint64
 }
 
@@ -328,8 +330,8 @@ func (r *WrittenOff) visit(v visitor) {
 
 func (h *history) writeOff(r *WrittenOff) error {
 	j := h.jobs[r.Job]
-	// Only running jobs need this record. It is optional for a job that had already ended, because
-	// older logs do not contain it for such jobs.
+	// A WrittenOff record is required only for a running job. It is also accepted for a job that
+	// has ended. It cannot be required for such a job, because older logs do not contain it.
 	ended := j != nil && j.ended != ""
 	if h.ledger.Accounts[r.Job] == nil || !h.uncharged[r.Job] && !ended ||
 		r.After != j.trained || r.To < j.terms.Rounds {

@@ -45,9 +45,9 @@ func (r *reader) hash() (h [32]byte) {
 	return h
 }
 
-// count reads the number of items that follow, as an integer of size bytes. It checks that the rest
-// of the message has at least itemSize bytes per item, so that a short message cannot cause a large
-// allocation.
+// count reads the length of a list, which is encoded as an integer of `size` bytes. It checks that
+// the rest of the message has at least itemSize bytes per list item, so that a short message cannot
+// cause a large allocation.
 func (r *reader) count(size, itemSize int) int {
 	n := r.uint(size)
 	r.require(n <= uint64(len(r.rest)/itemSize))

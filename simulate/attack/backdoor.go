@@ -14,7 +14,7 @@ type Backdoor struct {
 	Honest
 	Input []int // shape of an example
 	Class int
-	Scale float64 // factor for the update; Settings.Build uses 1 by default
+	Scale float64 // multiplies the node's update; Settings.Build sets it to 1 by default
 }
 
 const (

@@ -23,8 +23,9 @@ type Dirichlet struct {
 const (
 	// maxDraws is the number of random partitions that are tried before giving up.
 	maxDraws = 200
-	// If no random partition is valid, the error suggests a smaller number of nodes.
-	// drawsPerCandidate is the number of partitions that are tried for each possible suggestion.
+	// drawsPerCandidate applies after partitioning has failed, when the code searches for a smaller
+	// number of nodes to suggest. It is the number of random partitions that are tried for each
+	// candidate number of nodes.
 	drawsPerCandidate = 20
 )
 
@@ -62,8 +63,8 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 // drawWithMinSize draws random partitions until it finds one in which every node has the requested
 // minimum number of examples. A minimum of 0 selects the default.
 //
-// If all draws fail, the error suggests a setting that would work. This is either the largest
-// minimum that any draw achieved, or the largest number of nodes for which a draw succeeds.
+// If all draws fail, the error suggests either a lower minimum or fewer nodes. It gives the largest
+// such value for which a draw succeeded.
 func drawWithMinSize(
 	draw func(nodes int) [][]int32, examples, nodes, asked int, parameter string,
 ) ([][]int32, error) {

@@ -104,7 +104,7 @@ func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
 }
 
 // isDuplicate reports whether two runs with the same settings also have the same seed. Such runs
-// should produce the same model, so it adds a warning if they did not.
+// should produce the same model. If their models differ, isDuplicate adds a warning to the report.
 func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 	if a.Seed == b.Seed && a.ModelDigest != b.ModelDigest {
 		r.warnings = append(r.warnings,
@@ -312,7 +312,8 @@ func (s *Setup) Accuracy() Spread {
 	})
 }
 
-// Loss returns the loss in nats, over the same rounds as Accuracy.
+// Loss returns the final loss in nats, averaged over the last rounds if the experiment sets
+// evaluation.average.
 func (s *Setup) Loss() Spread {
 	return s.spreadOf(func(r *Run) (float64,
 		bool) {
@@ -320,7 +321,8 @@ func (s *Setup) Loss() Spread {
 	})
 }
 
-// AUC returns the AUC over the same rounds as Accuracy. It is NaN unless the label has two classes.
+// AUC returns the final AUC, averaged over the last rounds if the experiment sets
+// evaluation.average. It is NaN unless the label has two classes.
 func (s *Setup) AUC() Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		if r.Result.Final.AUC == nil {

@@ -42,7 +42,8 @@ type dependency struct {
 	DependsOn []string `json:"dependsOn"`
 }
 
-// writeSBOM writes the modules that Go recorded in a binary as choir_VERSION_PLATFORM.cdx.json.
+// writeSBOM writes a software bill of materials for a binary to the file
+// choir_VERSION_PLATFORM.cdx.json. It lists the modules in the binary's Go build information.
 func writeSBOM(out string, id releaseVersion, b binary) error {
 	sum, err := fileSHA256(b.path)
 	if err != nil {

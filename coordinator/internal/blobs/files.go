@@ -24,8 +24,8 @@ func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, nil
-	// The file exists but cannot be read. Corrupt content gives ErrMissing instead, and verify has
-	// already reported that case.
+	// The file exists but cannot be read, so report the damage. A file with corrupt content is not
+	// reported here: it causes ErrMissing, and the verify method has already reported it.
 	case err != nil && !errors.Is(err, ErrMissing):
 		s.Log.Warn("blob on disk cannot be read; it will be fetched from a peer", "error", err)
 		s.reportDamage(id)

@@ -28,8 +28,8 @@ const (
 	// previous release.
 	latencyPercentile = 95
 	// Nodes differ in speed, so small differences in latency are ignored. A canary is considered
-	// slower only if its latency exceeds both latencyFactor times the previous release's latency
-	// and the absolute threshold latencyAllowance.
+	// slower only if its latency is more than latencyFactor times that of the previous release. Its
+	// latency must also be above latencyAllowance.
 	latencyFactor    = 2
 	latencyAllowance = 10 * time.Millisecond
 	// minZScore is the significance threshold for comparing rates of failed requests or wrong

@@ -27,7 +27,7 @@ const (
 
 // ReconcileVoters adds, promotes and removes Raft members so that they match the list of
 // coordinators in the replicated state. This can take several steps, so it reports whether it must
-// be called again. The applied callback must return the index of the last log entry that a
+// be called again. The callback `applied` returns the index of the last log entry that a given
 // coordinator has applied.
 func (r *Replica) ReconcileVoters(
 	applied func(state.Coordinator) (uint64, bool),
@@ -51,9 +51,8 @@ func (r *Replica) ReconcileVoters(
 			return true, r.Raft.LeadershipTransfer().Error()
 		}
 		r.log.Info("removing a coordinator from the Raft voters", "voter", name)
-		// Remove the coordinator from Raft without delay. Committing this change may require that
-		// coordinator's own acknowledgement, which it can give only while it still receives
-		// messages from this leader.
+		// Remove the coordinator from Raft immediately, while it still receives messages from this
+		// leader. Raft may need that coordinator's acknowledgement to commit the removal.
 		if err := r.Raft.RemoveServer(srv.ID, 0, votersTimeout).Error(); err != nil {
 			return true, fmt.Errorf("remove voter %s: %w", name, err)
 		}

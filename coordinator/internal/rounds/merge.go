@@ -17,13 +17,13 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// addBatches sums the committed batches of an unmasked round, or of one group of a masked round.
-// The own argument holds the batch sums that this coordinator has cached in memory. One of these
-// sums is overwritten with the result. The remaining batches are read from their blobs and checked
-// against the Raft log.
+// addBatches sums the committed batches of an unmasked round, or of one group of a masked round. It
+// uses the batch sums that this coordinator has cached in memory (`own`), and overwrites one of
+// them with the result. Batches that are not cached are read from their blobs and checked against
+// the Raft log.
 //
-// The last argument is an optional callback that receives the payload of every update. If it is
-// set, a batch that holds only a sum is an error.
+// If the callback `each` is not nil, it receives the payload of every update. It is then an error
+// if a batch stores only a sum and not the individual updates.
 func (rs *Rounds) addBatches(
 	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder,
 	batches []state.Batch,
@@ -140,8 +140,8 @@ func (m *merger) addSum(r io.Reader, size int64, b state.Batch) error {
 	return nil
 }
 
-// updateReader reads one update from the next size bytes of r and passes its payload to the read
-// callback. It returns the update's node and digest.
+// updateReader reads one update from the next `size` bytes of r, and passes the update's payload to
+// the callback `read`. It returns the name of the sending node and the update's digest.
 type updateReader func(
 	r io.Reader, size int64, read intake.PayloadReader,
 ) (string, state.Digest, error)
@@ -202,8 +202,8 @@ func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) e
 }
 
 // sumFor returns the sum to which the next batch's updates should be added. This is normally an
-// empty scratch sum, so that the batch can be checked separately. It is m.sum itself if that is
-// still empty, or if a second sum would not fit in memory.
+// empty temporary sum, so that the batch can be checked separately. It returns the running total
+// (m.sum) instead if that total is still empty, or if a second sum would not fit in memory.
 func (m *merger) sumFor() updatecodec.Sum {
 	switch {
 	case m.sum.Count() == 0 || m.rounds.PartialSums.capacity(m.adder) == 1:

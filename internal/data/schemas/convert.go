@@ -8,19 +8,19 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// Terms converts rows from one schema to another. It matches columns, categories and listed ids by
-// name, so their order does not matter. It is safe for concurrent use.
+// Terms is a converter of rows from one schema to another. It matches columns, categories and
+// listed ids by name, so their order does not matter. It is safe for concurrent use.
 //
-// If Grow is set in the source schema, the source's ranges and categories come from imported data,
-// so conversion is more lenient. Numbers are clamped to the target's range, as in a prediction, and
+// Conversion is more lenient if the source schema learns its ranges and categories from imported
+// data (Schema.Grow). Numbers are then clamped to the target's range, as in a prediction, and
 // categories are matched regardless of case and whitespace.
 type Terms struct {
 	from, to           *Schema
 	fromPlaces, places []int
 	// The following slices are indexed by target column.
 	source []int // index of the matching source column, or -1
-	// words[i][k] is the number that encodes the source's category k in target column i. words[i]
-	// is nil if the column has no categories.
+	// `words` translates categories between the schemas. words[i][k] is the number that target
+	// column i uses for the source's category k. words[i] is nil if the column has no categories.
 	words [][]float64
 	same  []bool // whether values can be copied unchanged
 }
@@ -42,8 +42,8 @@ func NewTerms(from, to *Schema) *Terms {
 		}
 	}
 	for i := range to.Columns {
-		// A history column lists earlier values of an id column, so it uses that column's id
-		// mapping.
+		// A history column lists earlier values of an id column. Convert its ids in the same way as
+		// those of the id column.
 		if c := &to.Columns[i]; c.gathered() {
 			of := to.column(c.Of)
 			t.words[i], t.same[i] = t.words[of], t.same[i] && t.same[of]
@@ -55,8 +55,9 @@ func NewTerms(from, to *Schema) *Terms {
 	return t
 }
 
-// Confining returns a conversion that restricts rows to the categories and ranges of s. Use it for
-// rows of a table whose schema started as s and may since have gained categories or wider ranges.
+// Confining returns a conversion that restricts rows to the categories and ranges of schema s. Use
+// it for a table that was created with s, because imports may have added categories to the table or
+// widened its ranges.
 func Confining(s *Schema) *Terms {
 	growing := *s
 	growing.Grow = true
@@ -99,13 +100,13 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 	return values
 }
 
-// respell matches the categories of a growing table to those of column c, ignoring case and
-// whitespace. If words[i] has a match, it sets values[i] to the index of that match in c.
+// respell matches a table's categories (`words`) to the categories of column c, ignoring case and
+// whitespace. If words[i] has a match, respell sets values[i] to the index of that match in c.
 //
-// A table lists whichever spelling of a category it happened to import first, and this must not
-// affect how later rows are converted. So respell picks the first matching spelling in c, even if a
-// later one matches exactly. The exception is a table that lists several spellings of one category,
-// which only a user can configure. In that case exact matches are kept.
+// If c lists several spellings of a category, respell picks the first, even if a later one matches
+// exactly. The result then does not depend on which spelling the table happened to import first.
+// However, a user may have configured several spellings in the table too. In that case, exact
+// matches are kept.
 func (c *Column) respell(words []string, values []float64) {
 	first, variants := map[string]float64{}, map[string]int{}
 	for i, word := range slices.Backward(c.Categories) {
@@ -122,8 +123,8 @@ func (c *Column) respell(words []string, values []float64) {
 	}
 }
 
-// Related reports whether the two schemas are versions of the same data set: they have the same
-// name, unit and label, and all columns that they share can be converted.
+// Related reports whether the source and target schemas are versions of the same data set. They
+// must have the same Name, Unit and Label, and every column that they share must be convertible.
 func (t *Terms) Related() bool {
 	for i, k := range t.source {
 		if k < 0 && t.from.column(t.to.Columns[i].Name) >= 0 {
@@ -133,8 +134,8 @@ func (t *Terms) Related() bool {
 	return t.from.Name == t.to.Name && t.from.Unit == t.to.Unit && t.from.Label == t.to.Label
 }
 
-// Keep reports whether the conversion keeps every row valid, meaning that no converted row can lack
-// a value that the target schema requires.
+// Keep reports whether every valid row is still valid after conversion. It returns false if a
+// converted row could lack a value that the target schema requires.
 func (t *Terms) Keep() bool {
 	for i, k := range t.source {
 		c := &t.to.Columns[i]
@@ -163,8 +164,8 @@ func (t *Terms) takesAll(i int, from *Column) bool {
 		return !slices.ContainsFunc(t.words[i], math.IsNaN)
 	case c.Kind == Numeric && t.from.Grow:
 		return true
-	// The target hashes the words of each text. A stored text without words would become a missing
-	// value.
+	// The source column stores whole texts, but the target stores only hashes of their words. A
+	// text that has no words would therefore become a missing value.
 	case from.KeepsText() && !c.KeepsText():
 		return false
 	default:
@@ -181,11 +182,11 @@ func (t *Terms) Convert(row Row) Row {
 	return out
 }
 
-// Into is like Convert for a valid row, but writes the result to the out slice instead of
-// allocating. That slice must have the length of a target row and must not overlap the input row.
+// Into converts a valid row as Convert does, but writes the result to `out` instead of allocating a
+// new row. `out` must have the length of a target row and must not overlap the input row.
 //
-// Into returns false if the label or a required value is missing. It also returns false if the
-// target schema needs a text but the row stores only its hashed n-grams.
+// It returns false if the label or a required value is missing. It also returns false if the target
+// schema needs a text but the row stores only the text's hashed n-grams.
 func (t *Terms) Into(out, row Row) (valid bool) {
 	valid = true
 	for i := 0; i < len(t.source); i++ {
@@ -224,8 +225,8 @@ func (t *Terms) Put(row Row) bool {
 	return t.to.Check(row) == nil
 }
 
-// convert converts the source values for target column i. It writes the result to the into slice,
-// which must be zeroed. The values argument is nil if the source schema has no matching column.
+// convert converts a source column's values for target column i. It writes the result to the slice
+// `into`, which must be zeroed. `values` is nil if the source schema has no matching column.
 func (t *Terms) convert(i int, values, into []float64) {
 	switch c := &t.to.Columns[i]; {
 	// A text column gets here only if the source schema lacks it. The output is already zeroed,
@@ -252,8 +253,8 @@ func (t *Terms) convert(i int, values, into []float64) {
 	}
 }
 
-// word translates x, the number of a category or listed id, from the source schema to target column
-// i. The last argument is the number of the source's first entry: 0 for categories and 1 for ids.
+// word translates the number of a category or listed id (x) from the source schema to target column
+// i. `first` is the number at which the source's numbering starts: 0 for categories and 1 for ids.
 // If the column has no categories or listed ids, x is returned unchanged.
 func (t *Terms) word(i int, x, first float64) float64 {
 	switch words := t.words[i]; {

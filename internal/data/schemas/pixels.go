@@ -11,8 +11,8 @@ import (
 // scaled to [0, 1] rather than standardised. A pixel that is rarely set has a standard deviation
 // near zero, and dividing by it would produce extreme values.
 
-// MaxPixels is the maximum number of numeric pixel columns, and the maximum height and width of an
-// image.
+// MaxPixels is the maximum number of pixel columns in a schema that has one column per pixel. It is
+// also the maximum height and width of any image.
 const MaxPixels = 4095
 
 // maxImageValues is the maximum product of an image's height, width and channels.
@@ -30,9 +30,9 @@ func (s *Schema) Input() []int {
 	return s.Image
 }
 
-// completeImage adds the pixel columns to an image schema that lists only the label and any key and
-// owner columns. It adds the columns p0, p1 and so on with the range 0 to 255, or a single image
-// column if there would be more than MaxPixels.
+// completeImage adds the pixel columns to an image schema that has no feature columns yet. The new
+// columns are named p0, p1 and so on, and have the range 0 to 255. If that would take more than
+// MaxPixels columns, it adds a single column of kind Image instead.
 func (s *Schema) completeImage() {
 	if len(s.Image) == 0 {
 		return

@@ -21,15 +21,16 @@ import (
 type Declared struct {
 	Family     capability.Part
 	Protection protection
-	// Privacy holds only the Protect and Window fields of the job's privacy settings.
+	// Privacy is a partial copy of the job's privacy settings. Only its `Protect` and `Window`
+	// fields are set.
 	Privacy fedavg.Privacy
 	Terms   string // the privacy settings as they appear in the job terms
 	// LeastEvaluated is the minimum number of nodes that must have evaluated at least one example
 	// before the sum of their evaluations is published.
 	LeastEvaluated int64
-	// NodesEvaluate and Synthetic describe which rows the quality gates use to compare variants.
-	// NodesEvaluate is true for the nodes' own rows, and Synthetic is true for synthetic rows. Both
-	// are false if the job has public validation rows.
+	// These two flags tell on which rows the quality gates compare variants. NodesEvaluate means
+	// the nodes' own rows, and Synthetic means synthetic rows. Both are false if the job has public
+	// validation rows.
 	NodesEvaluate, Synthetic bool
 	Masks                    mechanism.Masks
 	// FixedGroups is true if the job's secure aggregation groups must keep their members. Once a
@@ -45,20 +46,21 @@ type Declared struct {
 	// without any randomness.
 	deterministic bool
 	period        uint64 // number of training rounds in each run of a recurring job
-	// began is the number of the last round before the current run. It is set by Since.
+	// `began` is the number of the last round before the current run. The method Declared.Since
+	// sets it.
 	began uint64
 }
 
-// Since returns a copy of d for one run of a recurring job. began is the number of the last round
-// before that run, and is used to identify the run's first round.
+// Since returns a copy of d for one run of a recurring job. `began` is the number of the last round
+// before that run. The copy uses this number to recognise the run's first round.
 func (d Declared) Since(began uint64) Declared {
 	d.began = began
 	return d
 }
 
 // protection describes a job's differential privacy mechanism. It is a copy of mechanism.Kind
-// without the function fields. Functions cannot be compared, and it must be possible to compare two
-// replicated states.
+// without the function fields. Those fields would make it impossible to compare two replicated
+// states, because Go cannot compare functions.
 type protection struct {
 	Part         capability.Part
 	Noise, Start string
@@ -104,8 +106,8 @@ func Declare(spec *choirv1.JobSpec) Declared {
 	return d
 }
 
-// familyOf returns the capabilities of a family in a job. An imported model also supports
-// compression, because choir has access to its weights.
+// familyOf returns the capabilities that model family f has in the given job. An imported model
+// also supports compression, because choir has access to its weights.
 func familyOf(spec *choirv1.JobSpec, f model.Family) capability.Part {
 	p := family.Part(f)
 	if spec.GetImported() {
@@ -144,8 +146,8 @@ func (d Declared) WholeGroups(kind choirv1.RoundKind, round uint64) bool {
 	return d.FixedGroups || d.sendsNoGradients(kind, round)
 }
 
-// Check returns an error for the first setting that requires a capability which the job's model
-// family or privacy protection lacks.
+// Check verifies that the job's model family and privacy protection support the given settings. It
+// returns an error for the first unsupported setting.
 func (d Declared) Check(settings ...capability.Part) error {
 	// The privacy mechanism has requirements of its own, but they can be checked only against a
 	// compiled model, which is not available here. Clear them so that they are skipped.
@@ -158,9 +160,9 @@ func (d Declared) Check(settings ...capability.Part) error {
 var WithoutSchema = capability.Part{Key: "schema", Name: "a release without a schema",
 	Needs: capability.Trainer, Instead: "set schema to a schema file"}
 
-// Evaluated returns the capability requirements of the job settings that rely on evaluating models,
-// such as canary and stop_early. Pass the result to Check. Coordinators accept or reject jobs based
-// on these requirements when they replay the Raft log, so the requirements must never change.
+// Evaluated returns the capabilities needed by the job settings that rely on evaluating models,
+// such as `canary` and `stop_early`. Pass the result to Check. The result for a given job must
+// never change, because coordinators use it to accept or reject jobs when they replay the Raft log.
 func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 	best := capability.Setting("release", ReleasesBest(spec), capability.Evaluations)
 	best.Name = "release: best"

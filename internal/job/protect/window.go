@@ -44,21 +44,21 @@ func NoisedCount(p fedavg.Privacy, units int, round uint64, random RandSource) N
 	return NoisedStats{Units: max(count[0], minUnits(p))}
 }
 
-// minUnits returns the number of rows or users that a node needs for a training step to sample one
-// of them on average. In a job with a window, a node whose noised count is lower reports this
-// number instead. The node therefore also participates on days when it has no recent rows.
+// minUnits returns the number of rows or users at which a training step samples one of them on
+// average. In a job with a window, a node never reports a noised count below this minimum. This
+// lets the node participate even on days when it has no recent rows.
 func minUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
 
 // countNoise returns the noise level for the count of rows or users that a node sends in each
-// round. At this level, the counts of all rounds together spend less than half as much budget as
-// the statistics.
+// round. With this noise, the counts of all rounds together cost less than half as much privacy
+// budget as the job's column statistics.
 func countNoise(p fedavg.Privacy, rounds int) float64 {
 	noise := math.Ceil(1.5 * p.StatisticsNoise * math.Sqrt(float64(rounds)))
 	return min(max(noise, mechanism.CountNoise), mechanism.MaxCountNoise)
 }
 
-// ExplainRecurrence describes how a job with a window divides its epsilon among its runs. rounds is
-// the number of rounds per run.
+// ExplainRecurrence describes how a private job that reads a window of recent days divides its
+// epsilon among its runs. `rounds` is the number of rounds per run.
 func ExplainRecurrence(p fedavg.Privacy, runs, rounds int) string {
 	text := fmt.Sprintf("each round reads the rows that first reached their node in the last %d "+
 		"days (UTC)", p.Window)

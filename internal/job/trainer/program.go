@@ -97,7 +97,8 @@ type Program struct {
 	dir  string       // directory for exchanged files; created on first use
 	user atomic.Int64 // Unix user id of the trainer; -1 until the trainer reports it
 
-	// names of the trainer's custom metrics that were accepted, and that were dropped
+	// `accepted` and `dropped` hold the names of the trainer's custom metrics that were kept and
+	// discarded, respectively.
 	accepted, dropped nameSet
 
 	busy    chan struct{} // lock that is held during a request; protects the process field
@@ -188,7 +189,8 @@ type Error struct {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// LastLines returns Lines followed by the error text, without terminal control characters.
+// LastLines returns the trainer's last lines of output (e.Lines), followed by the error text. The
+// result has no terminal control characters.
 func (e *Error) LastLines() []string {
 	return append(slices.Clone(e.Lines), printable(e.Err.Error()))
 }

@@ -18,25 +18,27 @@ import (
 type field struct {
 	name   string // used in error messages
 	length int
-	// bounds returns the range of the field's numbers for one node. The range always includes 0. It
-	// can depend on the aggregation weight that the node announced to its group.
+	// The `bounds` function returns the minimum and maximum of the numbers that one node may send
+	// in this field. This range always includes 0. It can depend on the aggregation weight that the
+	// node announced to its group.
 	bounds func(announced uint64) (minN, maxN int64)
-	// read copies an update's numbers, starting at offset, to dst. It must be called with
-	// increasing offsets.
+	// The `read` function copies this field's numbers from an update to dst, starting at the given
+	// offset. Successive calls must use increasing offsets.
 	read func(u *updatePass, offset int, dst []int64)
-	// write is the inverse of read. It stores the unmasked totals in src at their place in s,
-	// starting at the given offset within the field. s must already be allocated.
+	// The `write` function is the inverse of `read`. It copies the unmasked totals from src to the
+	// matching part of s, starting at the given offset within the field. s must already be
+	// allocated.
 	write func(s *fedavg.Sum, offset int, src []int64)
 
-	// ring is the bit width of a field whose numbers are sent modulo 2^ring, or 0 for other fields.
-	// One node's number may then be out of range, as long as the sum over all nodes fits.
+	// If `ring` is not 0, the field's numbers are sent modulo 2^ring. A single node's number may
+	// then overflow, as long as the sum over all nodes fits in that many bits.
 	ring int
 	step float64 // step to which a vector's values are rounded, in the units of fedavg.Sum
 }
 
-// fields lists the sections of a masked update, in order. If evaluates is false, it omits the
-// sections for evaluations and for comparisons between models. Those values are then zero in the
-// unmasked sum.
+// fields lists the sections of a masked update, in order. If the flag `evaluates` is false, it
+// omits the sections for evaluations and for comparisons between models. The omitted values are
+// zero in the unmasked sum.
 func (r Round) fields(unit uint64, evaluates bool) (all []field) {
 	for i := range r.Shape.Vectors {
 		all = append(all, r.vectorField(i, unit)...)
@@ -83,8 +85,8 @@ func (r Round) vectorField(i int, unit uint64) (all []field) {
 //
 // Weights are public, so an exact sum of weight·q over a few nodes could be decoded into the
 // individual values. To prevent this, the node rounds each product stochastically to a multiple of
-// unit, which is a power of two at least as large as every weight. It sends ⌊(weight·q + dither) /
-// unit⌋, where dither is a random number below unit.
+// `unit`. This is a power of two that is at least as large as every weight. The node sends
+// ⌊(weight·q + dither) / unit⌋, where dither is a random number below `unit`.
 func (r Round) weightedField(i int, unit uint64) field {
 	shift, limit := bits.TrailingZeros64(unit), r.Limit
 	if r.Shape.ClipSquared > 0 {
@@ -122,10 +124,9 @@ func (r Round) weightedField(i int, unit uint64) field {
 // two elements, a low and a high part; see family.Span.
 const lowBits = 16
 
-// tallyField returns a section of a masked update for a round in which nodes send counts, such as
-// tree histograms, instead of parameter changes (see family.Tally). The section covers the numbers
-// in span p. If the vector stores each number as a low and a high part, the parts are joined and
-// sent as one number.
+// tallyField returns a section of a masked update that holds counts, such as tree histograms (see
+// family.Tally). The section covers the counts in span p. If the update stores each count as a low
+// and a high part, the parts are joined and sent as one number.
 func tallyField(p family.Span, bounds func(uint64) (minN, maxN int64)) field {
 	return field{name: "tally", length: p.Len, bounds: bounds,
 		read: func(u *updatePass, offset int, dst []int64) {
@@ -180,11 +181,12 @@ func (r Round) review() field {
 
 // meanFields returns the section of a masked training update that holds the n scalars to be
 // averaged over nodes. The update stores each scalar as a high and a low 23-bit part, both
-// multiplied by the node's weight. The parts are joined into one number, which is rounded to a
-// multiple of unit as in weightedField.
+// multiplied by the node's weight. The parts are joined into one number. That number is rounded to
+// a multiple of `unit`; weightedField explains why.
 func meanFields(n int, unit uint64) field {
 	shift := bits.TrailingZeros64(unit)
-	// number of bits that remain of a scalar's low part after rounding
+	// Each scalar is stored as a high and a low part. `digit` is the number of bits that the low
+	// part still has after rounding.
 	digit := bits.TrailingZeros64(fedavg.MaxQ) - shift
 	return field{name: "scalars", length: n,
 		bounds: func(weight uint64) (minN, maxN int64) {
@@ -218,7 +220,7 @@ func constantBounds(minN, maxN int64) func(uint64) (int64, int64) {
 }
 
 // evaluation returns the sections of a masked update that hold evaluation i. A node does not reveal
-// how many examples it evaluated, so each section is wide enough for the maximum number of
+// how many examples it evaluated, so the bounds of each section allow for the maximum number of
 // examples.
 func (r Round) evaluation(i int) []field {
 	const name, examples = "evaluation", fedavg.MaxExamples

@@ -21,26 +21,29 @@ import (
 
 const (
 	// headroomDeviations is the safety margin against overflow in a sum of compressed masked
-	// updates. A coordinate of the sum can reach this many times its expected standard deviation
-	// before it wraps around. The largest of a million normal samples is about 5 standard
-	// deviations, so updates may grow about fivefold from one round to the next. The margin costs a
-	// quantisation error of a tenth of a standard deviation.
+	// updates. A coordinate of the sum overflows at this many times its expected standard
+	// deviation.
+	//
+	// Even among a million normally distributed coordinates, the largest is only about 5 standard
+	// deviations. The margin therefore lets updates grow about fivefold from one round to the next.
+	// Its cost is a quantisation error of a tenth of a standard deviation.
 	headroomDeviations = 32
 	// minRotatedLength is the minimum length at which a masked vector is compressed by rotation and
 	// coarse quantisation. Compressing a shorter vector would save little compared with the other
 	// messages of secure aggregation.
 	minRotatedLength = 4096
-	// maxStepRatio limits the rounding error of a compressed sum when nodes drop out. In the worst
-	// case, only the members with the lowest weights remain, so the sum is small relative to the
-	// quantisation step. The step is at most this many times the one that would be chosen for those
-	// members alone.
+	// maxStepRatio limits the rounding error of a compressed sum when nodes drop out. The
+	// quantisation step is chosen for the whole group, so it may be too coarse for the members that
+	// remain. The worst case is that only the members with the lowest weights remain. The step is
+	// therefore limited to maxStepRatio times the step that would suit those members.
 	maxStepRatio = 8
 )
 
-// Rotates reports whether the round's masked vectors are compressed by a random rotation and coarse
-// quantisation. Compression also requires that Steps is set, which Rotates does not check. A job
-// with shared differential privacy noise never compresses them, because its vectors must not be
-// rounded after the noise is added.
+// Rotates reports whether the round's masked vectors are eligible for compression by random
+// rotation and coarse quantisation. They are actually compressed only if r.Steps is also set.
+//
+// Rotates returns false if the nodes share the differential privacy noise, because vectors must not
+// be rounded after that noise is added.
 func (r Round) Rotates() bool {
 	return r.Adaptive && !r.Shape.Summed && len(r.Shape.Vectors) > 0 &&
 		r.Shape.Vectors[0] >= minRotatedLength
@@ -48,11 +51,11 @@ func (r Round) Rotates() bool {
 
 func (r Round) narrow() bool { return r.Rotates() && len(r.Steps) == len(r.Shape.Vectors) }
 
-// ForGroup returns a copy of the round for one secure aggregation group, whose weights determine
-// the quantisation step of compressed vectors. The weights argument covers all members, including
-// any that drop out later. The threshold argument is the minimum number of members that must
-// remain. If ForGroup is not called, the group is assumed to consist of exactly the nodes in the
-// sum.
+// ForGroup returns a copy of the round for one secure aggregation group. The members' weights
+// determine the quantisation step of compressed vectors. `weights` must include members that drop
+// out later. `threshold` is the minimum number of members that must remain.
+//
+// If ForGroup is not called, the group is assumed to consist of exactly the nodes in the sum.
 func (r Round) ForGroup(weights []uint64, threshold int) Round {
 	r.members, r.threshold = weights, threshold
 	return r
@@ -85,8 +88,8 @@ func (r Round) rotate(u *fedavg.Update) (all [][]float32) {
 // step, in the units of a fedavg.Sum, and the number of bits per coordinate.
 //
 // Rounding errors grow with the square root of the group size, so four times as many nodes need one
-// more bit. ring adds further bits if the members' weights are very unequal. Otherwise, rounding
-// errors would dominate the sum if the members with high weights dropped out.
+// more bit. More bits are added if the members' weights are very unequal. This keeps the sum
+// accurate even if the members with high weights drop out.
 func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	half := headroomDeviations * intcodec.StepSize(r.Steps[i]) / r.Spacing
 	width = 8 + (bits.Len(uint(len(r.members)-1))+1)/2
@@ -95,14 +98,15 @@ func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	for step = math.Ldexp(half*sumNormFactor(r.members), 1-width); step > maxN; step /= 2 {
 		width++
 	}
-	// The step must be at least unit, which no node's weight exceeds. With a finer step, a
-	// coordinator could use the public weights to recover individual values from the sum.
+	// Keep the quantisation step at least as large as `unit`, an upper bound on the nodes' weights.
+	// With a finer step, a coordinator could use the public weights to recover individual values
+	// from the sum.
 	return max(step, float64(unit)), width
 }
 
 // rotatedField returns the section of a masked update that holds vector i in compressed form. The
-// vector has been randomly rotated. It is multiplied by the node's weight and rounded
-// stochastically, as in weightedField, but with a coarser step.
+// node rotates the vector randomly, multiplies it by the node's weight and rounds it
+// stochastically. The rounding step is coarser than in weightedField.
 func (r Round) rotatedField(i int, unit uint64) field {
 	step, width := r.ring(i, unit)
 	return field{name: "vector", length: r.Shape.Vectors[i], ring: width, step: step,
@@ -122,9 +126,9 @@ func (r Round) rotatedField(i int, unit uint64) field {
 		}}
 }
 
-// unrotate decodes a sum of compressed vectors in place. It undoes the random rotation that seed
-// defines, and multiplies each value by step to convert it back to the job's quantisation grid. It
-// clamps the results to ±maxN.
+// unrotate decodes a sum of compressed vectors in place. It first undoes the random rotation that
+// was generated from `seed`. It then multiplies each value by `step`, which converts the value back
+// to the job's quantisation grid, and clamps it to ±maxN.
 func unrotate(sum []int64, seed uint64, step, maxN float64) {
 	v := make([]float32, len(sum))
 	for k, x := range sum {

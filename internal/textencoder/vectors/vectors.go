@@ -28,7 +28,7 @@ func Digest(file []byte) string {
 	return hex.EncodeToString(id[:])
 }
 
-// Columns yields the columns that name an encoder. The schema may be nil.
+// Columns yields the schema's columns that use a text encoder. The schema may be nil.
 func Columns(s *schemas.Schema) iter.Seq[*schemas.Column] {
 	return func(yield func(*schemas.Column) bool) {
 		for i := 0; s != nil && i < len(s.Columns); i++ {

@@ -41,10 +41,13 @@ func splitRows(s Source) (*Dataset, error) {
 	return d, nil
 }
 
-// idArchitectures returns the built-in architectures that suit the schema's id columns, the sizes
-// of their embedding tables, and whether there are any id columns. An architecture is listed only
-// if all features are ids: "text" for one text column, "next-item" for one history column, and
-// "recommend-mlp" for a user and an item column.
+// idArchitectures returns the built-in architectures that suit the schema's id columns. It also
+// returns the sizes of the embedding tables, and reports whether there are any. An architecture is
+// listed only if the schema's features are exactly the following:
+//
+//   - "text": one text column
+//   - "next-item": one history column
+//   - "recommend-mlp": a user id column and an item id column
 func idArchitectures(schema *schemas.Schema) (names []string, tables []int, found bool) {
 	var kinds string
 	for i := range schema.Columns {

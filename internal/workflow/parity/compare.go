@@ -81,9 +81,9 @@ func secondOfTwo(row []float64) []float64 {
 	return row
 }
 
-// The tolerances allow for float32 sums being computed in a different order. relTolerance is a
-// fraction of the probability for a classifier, and of the predictions' standard deviation for a
-// regressor.
+// absTolerance and relTolerance allow for the rounding differences that arise when float32 values
+// are summed in a different order. For a classifier, relTolerance is relative to the predicted
+// probability. For a regressor, it is relative to the standard deviation of the predictions.
 const absTolerance, relTolerance = 1e-5, 1e-3
 
 func (c *comparison) agree(got, want []float64) bool {

@@ -26,13 +26,14 @@ type Config struct {
 	// Predictions holds, for each row, either a number or the probabilities or logits of the
 	// classes in the schema's order. For two classes, a single value refers to the second class.
 	Predictions [][]float32
-	// Rankings holds a recommender's top items for each row. The original model may or may not have
-	// excluded the row owner's earlier items. The scores may be logits, a softmax over any set of
-	// items, or sigmoids.
+	// Rankings holds the original recommender's top items for each row. These lists may include or
+	// exclude items that the customer already has. The scores may be logits, sigmoid outputs, or
+	// softmax probabilities over any set of items.
 	Rankings []matrixfile.Ranking
 
-	// Mapping describes how the columns are passed to the model. If there are reference
-	// predictions, only Mapping.Codes is used; the other fields are for warnings.
+	// Mapping describes how the columns are passed to the model. Mapping.Codes helps to diagnose
+	// mismatches. The other fields are used only for the warnings that Check gives when the
+	// original model's predictions are not available.
 	Mapping   InputMapping
 	Unmatched []modelimport.UnmatchedCategories
 }

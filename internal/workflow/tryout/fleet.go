@@ -16,8 +16,8 @@ const (
 	// maximum number of nodes; beyond it, several values of Config.NodesBy share a node
 	maxNodes = 100
 	minRows  = 30 // minimum number of rows needed to compare models
-	// When rows are assigned to nodes at random, fewer nodes (but at least two) are used if a node
-	// would otherwise average fewer than minRowsPerNode rows.
+	// minRowsPerNode applies when rows are assigned to nodes at random. The number of nodes is
+	// reduced until they have at least this many rows on average, but never below two nodes.
 	minRowsPerNode = 80
 )
 

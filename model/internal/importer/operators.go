@@ -23,8 +23,8 @@ const variadic = -1
 // attributes lists the attributes that an operator may have, by name.
 type attributes map[string]attribute
 
-// An attribute specifies the required kind of an ONNX attribute. If values is not nil, every
-// element of the attribute must be one of the values.
+// An attribute describes what an ONNX attribute must look like. `kind` is its required type. If
+// `values` is not nil, it lists the allowed values for each element of the attribute.
 type attribute struct {
 	kind   onnxfile.Kind
 	values []string
@@ -181,8 +181,8 @@ func qualifiedName(n *onnxfile.Node) string {
 	return n.Domain + "." + n.Op
 }
 
-// unsupportedFeatures describes a node's unsupported operator, opset or attributes. It returns nil
-// if the node is supported.
+// unsupportedFeatures lists the reasons why an ONNX node cannot be imported: an unsupported
+// operator, opset or attribute. It returns nil if the node is supported.
 func unsupportedFeatures(n *onnxfile.Node, opset int64) (list []string) {
 	op, known := operators[qualifiedName(n)]
 	switch {

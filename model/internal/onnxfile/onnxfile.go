@@ -65,10 +65,11 @@ var errTooLarge = fmt.Errorf("the model is too large: choir reads up to %d MiB; 
 type reader struct {
 	err            error
 	dir            fs.FS
-	externalBudget int64            // bytes of external data that may still be read
-	listBudget     int              // integers and strings that may still be read
-	externalRead   map[string]int64 // bytes read so far from each external data file
-	unknown        modelimport.UnknownKeys
+	externalBudget int64 // bytes of external data that may still be read
+	// number of list elements (integers and strings) that may still be read
+	listBudget   int
+	externalRead map[string]int64 // bytes read so far from each external data file
+	unknown      modelimport.UnknownKeys
 }
 
 func (r *reader) fail(err error) {

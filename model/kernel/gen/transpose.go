@@ -92,8 +92,9 @@ func (g *generator) transposeBlock(
 	g.mask = nil
 }
 
-// turned transposes a square matrix held in vector registers. It first transposes within groups of
-// four lanes, by interleaving elements and then pairs, and then rearranges the groups.
+// turned emits code that transposes a square matrix held in vector registers. The code first
+// transposes each 4×4 sub-block, by interleaving single elements and then pairs of elements. It
+// then moves the sub-blocks to their transposed positions.
 func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 	n := len(v)
 	pairs := make([]reg.VecVirtual, n)
@@ -102,8 +103,8 @@ func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 		g.VUNPCKLPS(v[i+1], v[i], pairs[i])
 		g.VUNPCKHPS(v[i+1], v[i], pairs[i+1])
 	}
-	// Transpose each 4×4 sub-block. Every 128-bit lane of quads[4r+c] will hold column c of that
-	// lane's sub-block in rows 4r to 4r+3.
+	// Transpose each 4×4 sub-block. Rows 4r to 4r+3 contain one sub-block per 128-bit lane.
+	// Afterwards, quads[4r+c] holds column c of each of these sub-blocks.
 	quads := make([]reg.VecVirtual, n)
 	for i := 0; i < n; i += 4 {
 		for c := range 4 {
@@ -114,8 +115,8 @@ func (g *generator) turned(v []reg.VecVirtual) []reg.VecVirtual {
 		g.VUNPCKLPD(pairs[i+3], pairs[i+1], quads[i+2])
 		g.VUNPCKHPD(pairs[i+3], pairs[i+1], quads[i+3])
 	}
-	// Rearrange the sub-blocks. The output row out[4l+c] consists of the 128-bit lane number l from
-	// each of quads[c], quads[4+c] and so on.
+	// Move the sub-blocks to their transposed positions. Output row 4k+c is built by taking 128-bit
+	// lane k from quads[c], from quads[4+c], and so on.
 	out := make([]reg.VecVirtual, n)
 	for i := range out {
 		out[i] = g.vec()

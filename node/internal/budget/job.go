@@ -32,8 +32,8 @@ func AccountKey(job *choirv1.JobSpec) string {
 }
 
 // account returns the ledger's record of what a job has spent, and reports whether that record
-// exists. If the node's rows were restored from a lost machine, the result also includes the rounds
-// that the audit log shows for that machine.
+// exists. If this node's rows were restored from a lost machine, the rounds in which that machine
+// participated also count as spent. They are known from the audit log.
 func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	a, entered = b.Jobs[AccountKey(j.Spec)]
 	if logged, ok := b.Succession.Logged[j.Spec.Name]; ok {
@@ -47,8 +47,8 @@ func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	entry.price, round.price = costs(j.Policy, j.Privacy)
 	a, entered := l.current().account(j)
-	// runs is the maximum number of the job's runs that can read the same row, and rounds is the
-	// number of training rounds in each run.
+	// `runs` is the maximum number of runs in which the job can read the same row. `rounds` is the
+	// number of training rounds per run.
 	runs, rounds := j.Declared.Runs(j.Spec)
 	round.remaining = round.price.times(max(int64(runs)*int64(rounds)-a.Rounds, 0))
 	if !entered {
@@ -70,8 +70,9 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 	if !entered {
 		_, round := l.charges(j, today)
 		round.price = round.remaining
-		// A recurring job with a window reads older rows in only some of its runs. Rows that arrive
-		// tomorrow incur the job's full cost, so check the budget of those rows.
+		// In a recurring job with a window, existing rows leave the window sooner than new rows,
+		// and so cost less. Rows that arrive tomorrow incur the job's full cost, so check the
+		// budget of those rows.
 		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 {
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
@@ -83,9 +84,9 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 	return nil
 }
 
-// Enter returns the node's noised row count and statistics for a job. On the first call for the
-// job, it computes them with the draw function, charges the ledger, and returns fresh = true. Later
-// calls return the stored result.
+// Enter returns the node's noised row count and statistics for a job. The first call for the job
+// computes them with the callback `draw` and charges the ledger. Later calls return the stored
+// result. `fresh` is true if the result was computed in this call.
 func (l *Ledger) Enter(
 	j Job, day dp.Day, draw func() (protect.NoisedStats, error),
 ) (_ protect.NoisedStats, fresh bool, err error) {

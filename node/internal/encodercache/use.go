@@ -29,15 +29,17 @@ type mapping struct {
 	file    *mapfile.File
 	encoder *textencoder.Encoder
 	users   int
-	// predictions and others are semaphores that limit how many texts are encoded concurrently, for
-	// prediction requests and for all other work respectively.
+	// These two semaphores limit how many texts are encoded concurrently. `predictions` applies to
+	// prediction requests, and `others` applies to all other work.
 	predictions, others chan struct{}
 }
 
-// Acquire returns an encoder, which is valid until the returned release function is called. If the
-// file is missing and no job or release needs the encoder, Acquire returns ErrMissing. If the file
-// is missing but needed, it waits for the download. It returns an error if the download fails or
-// the node lacks memory. The encoder returns an empty vector if its file turns out to be damaged.
+// Acquire returns an encoder, which is valid until the caller calls the returned function.
+//
+// If the encoder's file is missing and a job or release needs it, Acquire waits for the download.
+// If nothing needs the missing file, Acquire returns ErrMissing. It also returns an error if the
+// download fails or the node lacks memory. The encoder returns an empty vector if its file turns
+// out to be damaged.
 func (k *Cache) Acquire(
 	ctx context.Context, digest string,
 ) (_ vectors.Encoder, release func(), _ error) {

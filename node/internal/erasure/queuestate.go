@@ -18,12 +18,13 @@ const ordersFile = "erasures"
 type queueState struct {
 	Ran     time.Duration
 	Entries []entry // in order of arrival
-	// Answers lists the outcomes of the orders that the node has confirmed. If the node loses its
-	// list of verified orders and receives one again, it repeats the outcome instead of executing
-	// the order twice.
+	// Answers lists the outcomes of the erasure orders that the node has confirmed. The node may
+	// receive an order again if it loses its list of verified orders. It then replies with the
+	// stored outcome instead of executing the order twice.
 	//
 	// If the node's directory is restored from a copy that predates an order, that order is missing
-	// here. The node then executes it again, which is correct because the rows were restored too.
+	// from Answers. The node then executes the order again, which is correct because the erased
+	// rows were restored too.
 	Answers []signedOutcome `json:",omitempty"`
 }
 
@@ -33,8 +34,12 @@ type signedOutcome struct {
 	Outcome, Gaps string
 }
 
-// entry is an erasure order in the queue. It stays in the queue until it has been executed or
-// cancelled, has been confirmed, and no longer counts towards the daily limit.
+// entry is an erasure order in the queue. It is removed from the queue once all of the following
+// are true:
+//
+//   - The order has been executed or cancelled.
+//   - The node has confirmed it.
+//   - It no longer counts towards the daily limit on erasures.
 type entry struct {
 	Number     uint64
 	By, Reason string
@@ -47,7 +52,7 @@ type entry struct {
 	// Outcome is the result of the order. It is cleared once the confirmation has been signed.
 	Outcome string
 	Gaps    string        // why the erasure may be incomplete; see audit.Confirmation
-	Answer  time.Duration // Answer is the earliest uptime at which the confirmation may be signed.
+	Answer  time.Duration // earliest node uptime at which the confirmation may be signed
 
 	failure string // why the last attempt to destroy the rows failed
 }
@@ -64,9 +69,9 @@ func (b *queueState) find(number uint64) *entry {
 	return nil
 }
 
-// schedule maps the number of each pending order to the earliest uptime at which it may be
-// executed. Orders that have already started are due immediately, and still count towards the daily
-// limit.
+// schedule returns the earliest node uptime at which each pending erasure order may be executed,
+// keyed by order number. An order that has already started is due immediately, but still counts
+// towards the daily limit on erasures.
 func (b *queueState) schedule(cfg Config, now time.Duration) map[uint64]time.Duration {
 	at := map[uint64]time.Duration{}
 	var begun []time.Duration
@@ -89,9 +94,9 @@ func (b *queueState) schedule(cfg Config, now time.Duration) map[uint64]time.Dur
 	return at
 }
 
-// load reads the state from file. If the file is lost, the state starts empty. The node keeps a
-// separate list of verified orders, from which it determines the pending erasures and fetches them
-// again.
+// load reads the queue's state from a file. If the file is lost, the queue starts empty. The node
+// then fetches the pending erasure orders again, using its separate list of verified orders to
+// identify them.
 func (b *queueState) load(file sealedfile.Mirrored) error {
 	err := file.ReadJSON(b)
 	if errors.Is(err, sealedfile.ErrLost) {

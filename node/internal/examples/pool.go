@@ -14,7 +14,7 @@ import (
 // each table's last round while memory allows, and drops them when rows are erased or expire. It is
 // safe for concurrent use, but only one reader from Round may be active at a time.
 type Pool struct {
-	// Backlog encodes texts for which a reader finds no cached vector. It may be nil.
+	// Backlog is the worker that encodes the texts that have no cached vector yet. It may be nil.
 	Backlog *embedding.Worker
 
 	budget Budget
@@ -35,16 +35,16 @@ type Pool struct {
 type tableCache struct {
 	key      string
 	revision uint64
-	// changes is true if the table's rows have changed since the last training with the same
-	// schema, statistics and row selection.
+	// The `changes` flag is true if the table's rows have changed since they were last used for
+	// training. Only training with the same schema, statistics and row selection is considered.
 	changes bool
 	sets    map[store.Part]*exampleSet
 	cache   fedavg.Cache // data that training derives from the examples
-	// streamed is true if the cache field was built from streamed examples. Such a cache is kept
-	// when the table's rows change.
+	// `streamed` is true if the derived data in the `cache` field was built from streamed examples.
+	// That data is then kept when the table's rows change.
 	streamed bool
-	// tallied is true once the bytes field includes the per-example state of a model that learns
-	// from sums over its examples, such as trees.
+	// Some models, such as trees, learn from sums over examples and keep state for each example.
+	// `tallied` is true once the size of that state has been added to the `bytes` field.
 	tallied bool
 
 	// order is the table's index by time. It is kept when the cached examples are dropped.
@@ -107,9 +107,9 @@ func (p *Pool) Background(table *store.Store, schema *schemas.Schema) (*Reader, 
 	return p.reader(table, schema, p.forRows()/4)
 }
 
-// reserve records that a round is about to allocate memory. The stay argument is the number of
-// bytes that will remain cached, and passing is the number of temporary bytes. If the total would
-// exceed the reader's limit, reserve evicts the cached examples of other tables.
+// reserve records that a round is about to allocate memory. `stay` is the number of bytes that will
+// remain cached, and `passing` is the number of bytes that are needed only temporarily. If the
+// total would exceed the reader's limit, reserve evicts the cached examples of other tables.
 func (r *Reader) reserve(stay, passing int64) {
 	p := r.pool
 	p.mu.Lock()

@@ -12,10 +12,12 @@ import (
 var errNoProbe = &Refusal{errors.New("the node has restarted, so it cannot participate in the " +
 	"check for faulty masks")}
 
-// probe sends the coordinators a masked vector of zeros. They request this from a group whose sum
-// has failed verification, in order to find the faulty node. The session ends afterwards, so a
-// coordinator gets at most one such vector per masked update. The bytes argument is the memory that
-// the update used, which serves as an upper bound for the probe's memory.
+// probe sends the coordinators a masked vector of zeros. When a group's sum fails verification, the
+// coordinators request such a vector from the members in order to find the faulty node. The session
+// ends afterwards, so a node sends at most one probe per masked update.
+//
+// `bytes` is the memory to reserve for the probe. It is the amount that the update used, which is
+// always enough.
 func (s *session) probe(ctx context.Context, node *secagg.Node, bytes int64) error {
 	s.all.locked(func() { s.held = bytes })
 	zeros, err := node.MaskZeros()

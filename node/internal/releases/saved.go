@@ -50,7 +50,7 @@ func (f *Follower) savedPath(model, variant string) string {
 	return f.replacementPath(model)
 }
 
-// removeSaved removes a model's saved files, but keeps the file at the given path.
+// removeSaved removes a model's saved files, other than the file at the path `except`.
 func (f *Follower) removeSaved(model, except string) {
 	paths := []string{f.releasePath(model), f.replacementPath(model), f.refusedPath(model)}
 	for _, path := range paths {
@@ -62,7 +62,8 @@ func (f *Follower) removeSaved(model, except string) {
 	}
 }
 
-// savedModel returns the saved model file if its digest matches the variant v.
+// savedModel returns the contents of the model file that is saved on disk. ok is false unless the
+// file has the digest of variant v.
 func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok bool) {
 	path := f.savedPath(model, v.Name)
 	if _, id := releaseHeader(path); id != v.Blob {
@@ -143,8 +144,8 @@ func fileSize(path string) int64 {
 // savedName returns the model name that is encoded in a saved release's file name.
 func savedName(path string) string {
 	digits, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(path), releasePrefix), ".")
-	// The error can be ignored, because loadRelease checks that the file's name matches the model
-	// in the file.
+	// The error can be ignored. loadRelease later compares the decoded name with the name of the
+	// model inside the file.
 	name, _ := hex.DecodeString(digits)
 	return string(name)
 }
@@ -167,8 +168,9 @@ func (f *Follower) loadRelease(path string) error {
 		// enabled again.
 		return nil
 	}
-	// If the served release must be hidden from the coordinators, countHidden has already accounted
-	// for the model's memory. The memory checks below are then skipped.
+	// `hidden` is true if the coordinators must not learn which release the node serves. In that
+	// case, countHidden has already accounted for the model's memory, so the memory checks below
+	// are skipped.
 	hidden := f.isHidden(name)
 	if !hidden && !f.fits(name, minSize(fileSize(path)), false) {
 		return f.savedTooLarge(name, path, minSize(fileSize(path)))

@@ -20,7 +20,7 @@ type Progress struct {
 	mu       sync.Mutex // guards the fields below
 	activity string
 	stage    choirv1.Stage
-	// computing is the progress stage to report while the task is neither downloading nor
+	// The `computing` field is the stage to report while the task is neither downloading nor
 	// uploading.
 	computing   choirv1.Stage
 	done, total uint64 // progress of the current transfer, in bytes

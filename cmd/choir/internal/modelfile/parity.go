@@ -39,8 +39,9 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	}
 	for _, u := range rows.unmatched {
 		// Without --answers, warn about every mismatch between the model's categories and the
-		// schema's. With it, still warn about categories that only the model has. No validation row
-		// uses them, so comparing predictions cannot check them.
+		// schema's. With --answers, warn only about categories that the model has and the schema
+		// lacks. No validation row uses these categories, so comparing predictions cannot check
+		// them.
 		if s.Answers == "" || u.Model != nil {
 			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
 		}
@@ -95,10 +96,10 @@ func (s Source) parityConfig(m *model.Model, rows table) (cfg parity.Config, err
 	return cfg, err
 }
 
-// inferCodes finds the category columns whose values the model reads as numbers, such as a store
-// number, instead of as positions in a list. It tests which choice of columns best reproduces the
-// original model's predictions (--answers). It returns the model imported with that choice, and the
-// chosen columns.
+// inferCodes finds the category columns that the model reads as numeric values, such as a store
+// number. The model reads other categories as positions in a list. inferCodes chooses the columns
+// that best reproduce the original model's predictions (--answers). It returns the model imported
+// with that choice, and the chosen columns.
 func (s Source) inferCodes(
 	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
 ) (_ *model.Model, codes []string) {
@@ -195,8 +196,8 @@ func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]fl
 	return m.Rows, err
 }
 
-// referenceFromColumns returns the original model's predictions from the columns of the validation
-// file that --answers lists. It reads the file a second time to get them.
+// referenceFromColumns reads the original model's predictions from the validation file. The
+// --answers flag names the columns that hold them. This reads the file a second time.
 func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]float32, error) {
 	only := &schemas.Schema{Name: schema.Name, Unit: schema.Unit, Label: schema.Label, Grow: true}
 	for _, name := range s.referenceColumns() {
@@ -227,5 +228,6 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 	return predictions, nil
 }
 
-// maxReference is the maximum absolute value in a column of predictions.
+// maxReference is the largest absolute value that is accepted in a column of the original model's
+// predictions.
 const maxReference = math.MaxInt64

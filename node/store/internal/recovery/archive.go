@@ -38,8 +38,8 @@ const (
 	sectionLatest = "latest"
 )
 
-// WriteArchive writes the backups of several tables as one age-encrypted file. The latest argument
-// is the name of the table whose schema was set most recently.
+// WriteArchive writes the backups of several tables to one file, encrypted in the age format.
+// `latest` is the name of the table whose schema was set most recently.
 func WriteArchive(
 	ctx context.Context, w io.Writer, lock seal.Lock, backups []*Backup, latest string,
 ) error {
@@ -91,7 +91,7 @@ func (p pieceWriter) Write(b []byte) (int, error) {
 	return len(b), p.out.err
 }
 
-// Archive is an opened backup whose table names have been read, but not its tables.
+// Archive is an open backup. The names of its tables have been read, but their contents have not.
 type Archive struct {
 	in     *bufio.Reader
 	Names  []string  // names of the tables in the backup
@@ -135,8 +135,8 @@ func (b *Archive) readSchema(magic string) error {
 	return again.w.Flush()
 }
 
-// malformed returns the error to report for an unreadable frame, or for an unexpected frame if err
-// is nil.
+// malformed returns the error to report for a bad frame in a backup. err is the error from reading
+// the frame, or nil if the frame was readable but unexpected.
 func malformed(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrDamagedBackup
@@ -169,8 +169,8 @@ func (b *Archive) readHead() error {
 	}
 }
 
-// Each calls the read callback with the decrypted backup of each table that is named in the wanted
-// list. It reads the archive to the end, and discards the other tables.
+// Each calls `read` with the decrypted backup of every table that is named in `wanted`. It reads
+// the archive to the end, and discards the other tables.
 func (b *Archive) Each(wanted []string, read func(name string, plain io.Reader) error) error {
 	if b.single != nil {
 		return read(b.Names[0], b.single)

@@ -1,7 +1,8 @@
-// Package table implements the rules of a single table on top of the storage engine. Packages
-// ingest, retention and store make every write through its Tx. A commit blocks rows of erased
-// owners, hides rows of suspended owners, and updates derived data: the key index, cached vectors
-// and the import log. The package also reads rows converted to a job's schema.
+// Package table implements the rules of a single table on top of the storage engine. The packages
+// ingest, retention and store make all their writes through this package's transactions (Tx). A
+// commit blocks the rows of erased customers and hides the rows of suspended customers. It also
+// updates the derived data: the index of row keys, the cached vectors and the import log. The
+// package can also read rows and convert them to a job's schema.
 //
 //	t := table.New(db, policy)
 //	err := t.Pass(ctx, func(pass *table.RowPass) error {
@@ -10,5 +11,5 @@
 //	})
 //	rows, err := t.Rows(engine.Train)
 //
-// It does not parse input files. State that all tables of a node share is kept in a Policy.
+// The package does not parse input files. A Policy holds the state that all tables of a node share.
 package table

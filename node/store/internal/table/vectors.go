@@ -43,8 +43,8 @@ func placePrefix(encoding string, place uint64) string {
 	return encoding + strconv.FormatUint(place, 10) + "/"
 }
 
-// vectorsOf returns the name of the value that holds a block's vectors, or "" if there is none.
-// whole is true if the vectors are up to date, and cut is the number of truncated texts.
+// vectorsOf returns the name under which a block's embedding vectors are stored, or "" if it has
+// none. `whole` is true if the vectors are up to date. `cut` is the number of truncated texts.
 func vectorsOf(
 	st *engine.State, encoding string, b *engine.Block,
 ) (name string, whole bool, cut int) {
@@ -73,8 +73,8 @@ func parseEncodings(b []byte, err error) (all []vectorcache.Encoding) {
 	return all
 }
 
-// ChangeEncodings applies edit to the list of encodings, and removes the vectors of encodings that
-// are no longer listed.
+// ChangeEncodings calls `edit` to modify the table's list of text encodings. It removes the cached
+// vectors of encodings that are no longer in the list.
 func (t *Table) ChangeEncodings(
 	ctx context.Context, edit func([]vectorcache.Encoding) []vectorcache.Encoding,
 ) error {
@@ -123,7 +123,8 @@ func Unencoded(st *engine.State, e vectorcache.Encoding) (blocks []int, p vector
 	return blocks, p
 }
 
-// Vectors returns the vectors currently cached for a block. whole is true if none are missing.
+// Vectors returns the embedding vectors that are cached for a block of rows. `whole` is true if no
+// vector is missing.
 func (t *Table) Vectors(
 	of *engine.Block, e vectorcache.Encoding,
 ) (_ vectorcache.Block, whole bool) {

@@ -102,9 +102,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			"set one with choir data schema FILE or choir data import --schema FILE")
 	}
 	noRows := func(func(schemas.Row)) error { return nil }
-	// A stored schema has placeholders where category values were removed, and these should not be
-	// shown. When both of its schema arguments are the same, ToShare drops the placeholders and
-	// nothing else.
+	// Remove the placeholders that a stored schema has in place of deleted category values, so that
+	// they are not shown. ToShare does only that if it is given the same schema twice.
 	if schema, err = infer.ToShare(schema, schema, noRows); err != nil {
 		return err
 	}

@@ -125,8 +125,9 @@ func (m *member) unit(program, environmentFile string, uid int) []byte {
 		folders = append(folders, filepath.Join(home, ".cache"))
 	}
 	capabilities := ""
-	// After sudo choir join, the service runs as root, but its files may be in another user's home
-	// directory. Keep the capability that gives root access to them.
+	// After `sudo choir join`, the service runs as root, but its files may be in another user's
+	// home directory. Keep the Linux capability that lets root access these files
+	// (CAP_DAC_OVERRIDE).
 	if uid == 0 {
 		capabilities = "CAP_DAC_OVERRIDE CAP_NET_BIND_SERVICE"
 	}
@@ -162,9 +163,9 @@ func quoteUnitArg(text string) string {
 	return strings.NewReplacer("%", "%%", "$", "$$").Replace(strconv.Quote(text))
 }
 
-// quoteUnitPaths quotes a list of paths for a systemd unit, and marks each path as optional. Such a
-// list cannot escape control characters, so a directory whose name contains one is replaced by its
-// parent.
+// quoteUnitPaths quotes a list of paths for a systemd unit, and marks each path as optional.
+// systemd cannot represent control characters in such a list. If a directory's name contains one,
+// the parent directory is listed instead.
 func quoteUnitPaths(paths []string) string {
 	escape := strings.NewReplacer("%", "%%", `\`, `\\`, `"`, `\"`)
 	var words []string
