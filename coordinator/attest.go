@@ -69,8 +69,8 @@ type attester struct {
 // the coordinators sign a new log head.
 func (a *attester) run(ctx context.Context) {
 	releases, read, lastReported := map[releaseName]uint64{}, uint64(0), ""
-	// regrouped is the size of the audit log just after the latest command to regroup a job's fixed
-	// sets. The signed log head must be at least this large to prove that command.
+	// `regrouped` is the size of the audit log up to and including the latest "regroup" command. A
+	// signed log head must cover that many records to prove the command to nodes.
 	regrouped := uint64(0)
 	for ctx.Err() == nil {
 		changed := a.replica.Changed()
@@ -115,9 +115,9 @@ func (a *attester) run(ctx context.Context) {
 	}
 }
 
-// signedHead returns the head of the audit log in s, with the coordinators' signatures sorted by
-// name. It contacts all coordinators concurrently. The enough argument is the number of signatures
-// to wait for. It returns an error if fewer than a majority sign.
+// signedHead asks all coordinators concurrently to sign the head of the audit log in s. It returns
+// that head with the signatures sorted by name, or an error if fewer than a majority sign. `enough`
+// is the number of signatures to wait for.
 func (a *attester) signedHead(
 	ctx context.Context, s *state.State, enough int,
 ) (audit.Head, error) {
@@ -171,8 +171,8 @@ func (a *attester) signHead(h audit.Head) audit.Signature {
 }
 
 // collectSignatures requests each coordinator's signature over a log head, and returns the
-// signatures keyed by coordinator name. It returns once the number of signatures reaches the enough
-// argument, or all requests have finished. The error lists the requests that failed.
+// signatures keyed by coordinator name. `enough` is the number of signatures to wait for. The
+// function also returns once all requests have finished. The error lists the requests that failed.
 func (a *attester) collectSignatures(
 	ctx context.Context, s *state.State, h audit.Head, enough int,
 ) (map[string][]byte, error) {
@@ -182,7 +182,7 @@ func (a *attester) collectSignatures(
 	if enough <= len(signers) {
 		return signers, nil
 	}
-	var mu sync.Mutex // guards signers and reasons
+	var mu sync.Mutex // guards `signers` and `reasons`
 	var reasons []error
 	var wg sync.WaitGroup
 	for _, v := range s.Coordinators {

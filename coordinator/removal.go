@@ -26,10 +26,9 @@ const (
 	// removalCheckInterval is how often a coordinator without a leader checks whether it has been
 	// removed.
 	removalCheckInterval = 2 * time.Second
-	// restoreCheckInterval is how often a coordinator checks whether it has been replaced by a
-	// federation that was restored from a backup. The check runs even while there is a leader. If
-	// most of the replaced coordinators come back online, they elect a leader among themselves and
-	// would otherwise never notice the restore.
+	// restoreCheckInterval is how often a coordinator checks whether the federation was restored
+	// from a backup without it. The check runs even while there is a leader, because the old
+	// coordinators could elect their own leader and would then never notice the restore.
 	restoreCheckInterval = time.Minute
 )
 

@@ -202,8 +202,8 @@ func rpcError(doing string, err error) error {
 		code = codes.InvalidArgument
 	}
 	if errors.Is(err, state.ErrState) || strings.HasPrefix(err.Error(), doing) {
-		// This error already names the failed action, so add no prefix. If a specific reason
-		// follows the generic text of ErrState, remove the generic text.
+		// The error already says which action failed, so add no prefix. Also remove ErrState's
+		// generic text if a more specific reason follows it.
 		return status.Error(code, strings.Replace(err.Error(), state.ErrState.Error()+": ", "", 1))
 	}
 	return status.Errorf(code, "%s: %v", doing, err)

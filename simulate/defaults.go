@@ -27,17 +27,16 @@ func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	return *t.exp, nil
 }
 
-// infersArchitecture reports whether the model's architecture must be derived from the schema. This
-// is the case if the experiment sets neither "architecture" nor "recommend", which also selects a
-// model.
+// infersArchitecture reports whether the model's architecture must be derived from the schema. That
+// is the case if the experiment has neither of the two settings that select a model, "architecture"
+// and "recommend".
 func (x *Experiment) infersArchitecture() bool {
 	return reflect.DeepEqual(x.Architecture, model.Architecture{}) && x.Recommend == ""
 }
 
-// applyDefaults fills in the default settings of the experiment. It writes them only if the
-// experiment needs them, because snapshots and run directories identify an experiment by its
-// settings. The default "personalise: true" is always written, because that setting is not part of
-// the experiment's identity.
+// applyDefaults fills in the experiment's default settings. Snapshots and run directories identify
+// an experiment by its settings, so only the defaults that the experiment needs are filled in. The
+// exception is "personalise: true", which is not part of that identity.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
 	var schema *schemas.Schema

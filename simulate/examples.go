@@ -10,7 +10,7 @@ import (
 )
 
 // appendExamples appends a node's examples to x and y, after applying the node's feature distortion
-// and any poisoning. The part argument names the split, such as "train".
+// and any poisoning. `part` names the split, such as "train".
 func (t *trial) appendExamples(
 	part string, node int, examples []int32, x, y []float32,
 ) ([]float32, []float32) {

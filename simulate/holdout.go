@@ -69,7 +69,7 @@ func (t *trial) reserveRoot() (err error) {
 }
 
 // takeExamples removes n random examples from the nodes and returns them. It returns an error if a
-// node would have no examples left. That error blames the setting with the given path and value.
+// node would have no examples left. `path` and `value` identify the setting to name in that error.
 func (t *trial) takeExamples(n int, domain, path string, value any) (examples []int32, err error) {
 	taken := randomMask(t.data.Train.Len(), n, seeds.Derive(domain, t.cfg.Seed, "", 0))
 	var nodes [][]int32

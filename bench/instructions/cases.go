@@ -32,7 +32,7 @@ func runAll(cases []benchCase) error {
 	if err := kernel.Check(); err != nil {
 		return err
 	}
-	// The counter follows a single OS thread, so the workloads must stay on this thread.
+	// Instructions are counted for a single OS thread, so the workloads must stay on this thread.
 	runtime.LockOSThread()
 	for _, c := range cases {
 		work, err := c.prepare()
@@ -48,8 +48,8 @@ func runAll(cases []benchCase) error {
 	return nil
 }
 
-// beginCount and endCount mark the start and end of a measurement. The counter looks for their
-// names in qemu's log.
+// beginCount and endCount mark the start and end of a measurement. The program that counts
+// instructions looks for these function names in qemu's log.
 //
 //go:noinline
 func beginCount() {}
@@ -72,9 +72,9 @@ func randomValues(n int) []float32 {
 	return x
 }
 
-// matmulCase returns a case that multiplies an m×k matrix by a k×n matrix. The order argument
-// ("NN", "TN" or "NT") selects which operand is transposed. The kernel applies the same final steps
-// as in training, such as bias and activation.
+// matmulCase returns a benchmark case that multiplies an m×k matrix by a k×n matrix. `order` ("NN",
+// "TN" or "NT") selects which operand is transposed. The kernel applies the same final steps as in
+// training, such as bias and activation.
 func matmulCase(order string, m, n, k int) benchCase {
 	return benchCase{fmt.Sprintf("%s/%dx%dx%d", order, m, n, k), m * n * k,
 		func() (func() error, error) {

@@ -9,13 +9,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Reviewable selects the models for an evaluation round's review, in which nodes compare models row
-// by row. It returns their indexes in candidates, in this order: the last round's float32 model,
-// the best round's float32 model if the job releases its best round, and the served model if there
-// is one.
+// Reviewable selects the models that nodes compare row by row in an evaluation round. It returns
+// indexes into `candidates`, in this order:
 //
-// The result is empty if the job does not support reviews. The sets argument is true if this round
-// turns on fixed sets for the job.
+//   - the last round's float32 model;
+//   - the best round's float32 model, if the job releases its best round;
+//   - the model that is currently served, if there is one.
+//
+// The result is empty if the job does not support this comparison (a review). `sets` is true if the
+// job starts to use fixed sets in this round.
 func (j *Job) Reviewable(
 	spec *choirv1.JobSpec, candidates []Digest, sets bool,
 ) (reviewed []uint32, againstServed bool) {
@@ -36,8 +38,8 @@ func (j *Job) Reviewable(
 	return reviewed, againstServed
 }
 
-// openReview records which models the nodes compare row by row in a new evaluation round. This
-// comparison is optional, so the leader's command may list none.
+// openReview records which models the nodes will compare in a new evaluation round. The comparison
+// (a review) is optional, so the command that opens the round may list no models.
 func (j *Job) openReview(spec *choirv1.JobSpec, r *Round, c *choirv1.OpenRound) error {
 	if len(c.Reviewed) == 0 {
 		return nil
@@ -71,10 +73,10 @@ func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound
 	return nil
 }
 
-// WinnerPlace finds the model that is proposed for release ([Job.Winner]) in the results of the
-// nodes' row-by-row comparison. It returns the model's index in Review.Models. againstServed is
-// true if the last element of Review.Models is the served model. ok is false unless the run's
-// evaluation round has closed with such a comparison.
+// WinnerPlace returns the index in Review.Models of the model that is proposed for release
+// ([Job.Winner]). `againstServed` is true if the last element of Review.Models is the served model.
+// `ok` is true only if the run's evaluation round has closed and the nodes compared the models in
+// it.
 func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool) {
 	w, _, ok := j.Winner(spec)
 	if !ok || j.Review == nil {

@@ -21,8 +21,8 @@ import (
 // sent unmasked values, and which fixed sets of nodes were summed. It is immutable once it is part
 // of a State.
 type TableReports struct {
-	// Plain holds the sorted names of the nodes that have sent values without secure aggregation or
-	// noise.
+	// Plain lists the nodes that have sent values without secure aggregation or noise. It is sorted
+	// by name.
 	Plain []string `json:",omitempty"`
 	// Sets holds the fixed sets formed on this table, as lists of node names. A newer set replaces
 	// any older set that shares a node with it.
@@ -69,7 +69,8 @@ func (t *transition) notePlainReports(j *Job, nodes []string) {
 }
 
 // shareSets records the fixed sets that a job has just formed, and copies them to the other masked
-// jobs on the same table. A job with an open round receives them when that round ends.
+// jobs on the same table. If one of those jobs has an open round, it receives the sets when that
+// round ends.
 func (t *transition) shareSets(j *Job, formed [][]string) {
 	if j.Table == "" || len(formed) == 0 || !j.Declared().NeedsSets() {
 		return
@@ -224,7 +225,8 @@ func notePlainBatch(plain map[string]map[string]bool, terms *audit.JobTerms, b *
 	}
 }
 
-// indexJob sets a new job's Table and copies that table's fixed sets to the job.
+// indexJob records in j.Table which table a new job reads, and copies that table's fixed sets to
+// the job.
 func (t *transition) indexJob(j *Job, scope audit.Scope) {
 	if protocol.TableHistory.In(t.Speaks()) {
 		j.Table = tableKey(scope)

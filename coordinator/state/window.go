@@ -6,9 +6,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// windowEnd applies to a private job that reads only the rows of recent days. It returns the last
-// of these days for a new round, which is the day on which the round opens. It returns 0 for other
-// jobs.
+// windowEnd returns the last day of a new round's privacy window, which is the range of recent days
+// that a private job reads. The window ends on the day on which the round opens. The result is 0 if
+// the job has no window.
 func (j *Job) windowEnd(c *choirv1.OpenRound) (int64, error) {
 	if j.Declared().Privacy.Window == 0 {
 		return 0, nil

@@ -15,8 +15,8 @@ import (
 // Complete.
 func (d *Description) Personalises() bool { return d.Personalise != nil && *d.Personalise }
 
-// personalisesByDefault reports whether nodes create personal models when the job does not set
-// personalise. It must be called before the other defaults are filled in. It returns false for a
+// personalisesByDefault reports whether nodes create personal models if the job omits the
+// `personalise` setting. Call it before the other defaults are filled in. It returns false for a
 // custom or imported model, because the user who supplied the model expects its predictions to be
 // unchanged.
 func (d *Description) personalisesByDefault(b Basis) bool {
@@ -30,7 +30,8 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 		!b.LegacyDefaults && !b.SharedOnly && !d.Privacy.Protects() && d.Publish != jobspec.PublishNone
 }
 
-// checkPersonalise rejects personalise: true if nodes would not create personal models for the job.
+// checkPersonalise rejects the setting "personalise: true" if nodes would not create personal
+// models for the job.
 func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 	switch {
 	case !d.Personalises():

@@ -104,8 +104,9 @@ func HasCode(err error, code codes.Code) bool {
 // status code and reason are preserved.
 func RemoteError(err error) error {
 	s := status.Convert(err)
-	// Replace the message with the current wording of the server's reason. Skip this if err wraps
-	// another error, because the message then includes context that the caller added.
+	// Rebuild the message from the server's structured reason, using this version's wording. Keep
+	// the message if err wraps another error, because it then includes context that the caller
+	// added.
 	if p := s.Proto(); p != nil && errors.Unwrap(err) == nil {
 		p.Message = Cause(err).String()
 		s = status.FromProto(p)

@@ -23,12 +23,12 @@ type RecordBatcher struct {
 	buffered []byte
 }
 
-// Over wraps the TLS connection that runs on top of r, so that r learns the size of each write.
-// Write to the returned connection, not directly to the TLS connection.
+// Over wraps the TLS connection that runs on top of r. The wrapper tells r the size of each write,
+// so callers must write to the wrapper and not directly to the TLS connection.
 func (r *RecordBatcher) Over(secure net.Conn) net.Conn { return sizeReportingConn{secure, r} }
 
-// Write adds a TLS record to the buffer. It sends the buffer once that holds at least as many bytes
-// as the plaintext being written, because no further record may follow.
+// Write adds a TLS record to the buffer. It flushes the buffer once it is at least as long as the
+// plaintext being written, because that record might be the last one.
 func (r *RecordBatcher) Write(record []byte) (int, error) {
 	awaited := int(r.pendingBytes.Load())
 	last := len(r.buffered)+len(record) >= awaited
@@ -53,8 +53,8 @@ func (r *RecordBatcher) Write(record []byte) (int, error) {
 	return len(record), nil
 }
 
-// sizeReportingConn reports the size of each large write to a RecordBatcher. Writes must not be
-// concurrent.
+// sizeReportingConn wraps a TLS connection. Before each large write, it tells the RecordBatcher how
+// many bytes to expect. Writes must not be concurrent.
 type sizeReportingConn struct {
 	net.Conn
 	records *RecordBatcher

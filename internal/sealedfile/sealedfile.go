@@ -32,7 +32,7 @@ type File struct {
 	Label string
 }
 
-// In returns the File with the given name in dir. The name is also its label.
+// In returns the File that has the given name in dir. It also uses the name as the file's Label.
 func In(dir, name string, box *seal.Box) File {
 	return File{Path: filepath.Join(dir, name), Box: box, Label: name}
 }

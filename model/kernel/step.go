@@ -4,16 +4,20 @@ package kernel
 type MomentumStep struct {
 	Keep  float32 // fraction of the velocity that is kept (the momentum)
 	Decay float32 // weight decay, added to the gradient
-	// FromV multiplies the velocity in the weight update. It is the learning rate, times Keep for
-	// Nesterov momentum.
+	// FromV multiplies the velocity in the weight update. It is the learning rate for classical
+	// momentum, and the learning rate × Keep for Nesterov momentum.
 	FromV float32
 	// FromG multiplies the gradient in the weight update. It is the learning rate for Nesterov
 	// momentum, and 0 otherwise.
 	FromG float32
 }
 
-// Momentum performs one step of SGD with momentum. For each element it computes g' = g + Decay·w; v
-// = Keep·v + g'; w -= FromV·v + FromG·g'. Only w and v are modified.
+// Momentum performs one step of SGD with momentum. It modifies only the weights w and the velocity
+// v. For each element it computes:
+//
+//	g' = g + Decay·w
+//	v  = Keep·v + g'
+//	w -= FromV·v + FromG·g'
 func Momentum(w, v, g []float32, s MomentumStep) {
 	for lo, hi := range blocks(len(w)) {
 		active.momentum(w[lo:hi], v[lo:hi], g[lo:hi], s.Keep, s.Decay, s.FromV, s.FromG)
@@ -36,9 +40,13 @@ type AdaptiveStep struct {
 	Shrink      float32 // factor for the weights (decoupled weight decay)
 }
 
-// Adaptive performs one step of an adaptive optimiser such as Adam. For each element it computes m
-// = KeepM·m + AddM·g; v = KeepV·v + AddV·g²; w = Shrink·w - Rate·m/(Root·√v + Epsilon). Only w, m
-// and v are modified. If KeepM is 0 and AddM is 1, m may alias g.
+// Adaptive performs one step of an adaptive optimiser such as Adam. For each element it computes:
+//
+//	m = KeepM·m + AddM·g
+//	v = KeepV·v + AddV·g²
+//	w = Shrink·w - Rate·m/(Root·√v + Epsilon)
+//
+// Only w, m and v are modified. If KeepM is 0 and AddM is 1, m may alias g.
 func Adaptive(w, m, v, g []float32, s AdaptiveStep) {
 	for lo, hi := range blocks(len(w)) {
 		active.adaptive(w[lo:hi], m[lo:hi], v[lo:hi], g[lo:hi], s)

@@ -34,18 +34,18 @@ type Release struct {
 
 	model   *model.Model
 	release *predictor.Release
-	// noHoldings is an empty set of customer histories, because a model file does not contain the
-	// histories that a node has. It is nil if the model uses no histories.
+	// noHoldings is an empty set of customer histories. It stands in for a node's histories, which
+	// a model file does not contain. It is nil if the model uses no histories.
 	noHoldings *schemas.Holdings
 	texts      []encodedColumn
 }
 
-// Load loads a model file written by choir model pull or choir train. The caller must not modify
-// the bytes afterwards. The error wraps model.ErrFormat if the file is not a model with a schema,
-// and model.ErrExternal if only the model's trainer can run it.
+// Load loads a model file written by `choir model pull` or `choir train`. The caller must not
+// modify the bytes afterwards. The error wraps model.ErrFormat if the file is not a model with a
+// schema, and model.ErrExternal if only the model's trainer can run it.
 //
-// If a text column names an encoder, the file must include that encoder; files from these two
-// commands do. Such models are rejected in WebAssembly.
+// If a text column uses an encoder, the file must include that encoder, as files from these two
+// commands do. Models with a text encoder are rejected in WebAssembly.
 func Load(file []byte) (*Release, error) {
 	head, encoders, err := safetensors.Detach(file)
 	if err != nil {
@@ -92,12 +92,12 @@ type Filter struct {
 
 // Answer is the prediction for one row.
 type Answer struct {
-	// Outputs depends on the kind of label:
+	// Outputs holds the named output tensors, which depend on the kind of label:
 	//
-	//	boolean   probability, and alert if the release has an alert threshold
-	//	category  label (empty if confidence is below the unsure threshold) and probabilities
-	//	numeric   value, and window if the release has a prediction interval
-	//	id        items and scores
+	//	boolean   "probability"; also "alert" if the release has an alert threshold
+	//	category  "probabilities" and "label", which is empty if the confidence is too low
+	//	numeric   "value"; also "window" if the release has a prediction interval
+	//	id        "items" and "scores"
 	Outputs []task.Tensor
 	// Warnings describes unknown or out-of-range input values, and what was used instead.
 	Warnings []string

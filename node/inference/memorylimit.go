@@ -39,8 +39,8 @@ func newMemoryLimiters(bytes int64) (bodies, batches memoryLimiter) {
 }
 
 // acquire waits until the given number of bytes is free, and reserves them. The wait needs no
-// timeout. A request that has reserved memory either computes or reads with a timeout, so it always
-// releases the memory eventually.
+// timeout, because other requests always release their memory eventually: they are either
+// computing, or reading under a timeout of their own.
 func (r memoryLimiter) acquire(bytes int64) (done func()) {
 	if r.free == nil {
 		return func() {}
@@ -53,8 +53,7 @@ func (r memoryLimiter) acquire(bytes int64) (done func()) {
 
 const (
 	// smallBody is the size in bytes below which a request body is read without reserving memory.
-	// Small requests therefore do not have to wait while a slow client with a large body has the
-	// memory reserved.
+	// This keeps a slow upload of a large body from blocking small requests.
 	smallBody = 16 << 10
 	// bodyCopies estimates memory use as a multiple of the body size. It covers the buffer, which
 	// grows by doubling, and the strings and numbers decoded from it.
@@ -73,8 +72,8 @@ func expectedCost(r *http.Request) int64 {
 	return size * (bodyCopies + valueBytes/4)
 }
 
-// maxBodyBytes returns the maximum number of bytes to read from a request body. A body that is cut
-// off at this length is already too large to be accepted, so a truncated body is never processed.
+// maxBodyBytes returns the maximum number of bytes to read from a request body. Any body that
+// reaches this length is rejected as too large, so a truncated body is never processed.
 func (r memoryLimiter) maxBodyBytes() int64 {
 	if r.free == nil {
 		return MaxBody + 1

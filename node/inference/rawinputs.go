@@ -33,12 +33,11 @@ type rawInput struct {
 const maxRawInputBytes = 256
 
 // replacedValues returns the input values that were lost when a request was parsed into rows:
-// unknown categories, unknown ids and out-of-range numbers. The columns argument holds the values
-// as the client sent them.
+// unknown categories, unknown ids and out-of-range numbers. `columns` holds the values as the
+// client sent them.
 //
-// The warnings argument is true if parsing produced any warnings. If it is false, only open
-// categories (Column.Open) are searched, because no other column replaces a value without a
-// warning.
+// `warnings` is true if parsing produced any warnings. If it is false, only open categories
+// (Column.Open) are searched, because no other column replaces a value without a warning.
 func replacedValues(
 	s *schemas.Schema, in inputs, columns []schemas.Values, rows []schemas.Row, warnings bool,
 ) (sent []rawInput) {
@@ -110,7 +109,8 @@ func packRawInputs(sent []rawInput) (packed schemas.Row) {
 	if err != nil { // cannot happen for values decoded from a request
 		return nil
 	}
-	// Append spaces, so that the last bytes of the JSON text fill a whole float64.
+	// Pad the JSON text with spaces, so that its last bytes are not dropped when it is cut into
+	// 8-byte words.
 	b = append(b, "       "...)
 	for ; len(b) >= 8; b = b[8:] {
 		packed = append(packed, math.Float64frombits(binary.LittleEndian.Uint64(b)))
@@ -153,8 +153,8 @@ func newInputRestorer(g *growth.Growth, p *prediction) (*inputRestorer, error) {
 	return a, nil
 }
 
-// restore writes the values that the client originally sent for the prediction's row n into the row
-// argument, which is in the table's schema. It skips columns that the table does not have.
+// restore puts the client's original values for row n of a prediction back into `row`, which uses
+// the table's schema. It skips columns that the table does not have.
 func (a *inputRestorer) restore(n int, row schemas.Row) error {
 	own := a.growth.Schema()
 	if !own.Grow {
@@ -171,9 +171,9 @@ func (a *inputRestorer) restore(n int, row schemas.Row) error {
 	return nil
 }
 
-// onlyInRelease returns the values of row n that may have been lost in the conversion to the
-// table's schema. An example is a category that the release's schema lists but the table's does not
-// list yet.
+// onlyInRelease returns the values that may have been lost when row n was converted from the
+// release's schema to the table's schema. An example is a category that only the release's schema
+// lists so far.
 func (a *inputRestorer) onlyInRelease(n int, row schemas.Row) (lost []rawInput) {
 	release, own := a.p.model.Schema, a.growth.Schema()
 	end := 0
@@ -214,8 +214,8 @@ func idsIn(values []float64) any {
 	return ids
 }
 
-// withLabel is like Schema.WithLabel, but lets a table with grow: true add a new class or widen the
-// label's range.
+// withLabel is like Schema.WithLabel. In addition, if the table has the setting "grow: true", the
+// label may be a new class or lie outside the current range.
 func (a *inputRestorer) withLabel(row schemas.Row, v any) (schemas.Row, error) {
 	own := a.growth.Schema()
 	labelled, err := own.WithLabel(row, v)

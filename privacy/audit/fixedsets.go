@@ -15,7 +15,8 @@ import (
 // sets. The rule applies from the job's first round in which GroupsFixed.InSets is true. The sets
 // change only when a person regroups the job.
 
-// ActionRegroup is the JobControlled action that dissolves the job's fixed sets at its next round.
+// ActionRegroup is a value of the Action field in a [JobControlled] record. It dissolves the job's
+// fixed sets at the job's next round.
 const ActionRegroup = "regroup"
 
 // checkSets rejects fixed sets that overlap, contain nodes outside their group, or are too small.
@@ -76,9 +77,9 @@ func (j *jobHistory) fixSet(nodes []string) {
 	}
 }
 
-// countSets checks the fixed sets whose evaluations a round includes. Each set must belong to a
-// group that is part of the round's sum, and the updates of all its members must have been
-// accepted.
+// countSets validates the fixed sets whose evaluations a round claims to have counted. Each set
+// must belong to a group that is included in the round's sum. Every member of the set must have an
+// accepted update.
 func (m *maskedAttempt) countSets(r *GroupsCounted) error {
 	if m.evaluated = len(r.Sets) > 0; !m.evaluated {
 		return nil

@@ -26,7 +26,7 @@ type cachedChain struct {
 // maxCachedChains is the capacity of the cache. A full cache is cleared.
 const maxCachedChains = 4096
 
-// PeerIdentity is like the function PeerIdentity, but uses the cache.
+// PeerIdentity is a cached version of the package-level function [PeerIdentity].
 func (k *Known) PeerIdentity(
 	cs tls.ConnectionState, roots Lineage, now time.Time,
 ) (Identity, error) {
@@ -39,7 +39,7 @@ func (k *Known) PeerIdentity(
 		func(certs []*x509.Certificate) (Identity, error) { return PeerIdentity(cs, roots, now) })
 }
 
-// VerifyChain is like the function VerifyChain, but uses the cache.
+// VerifyChain is a cached version of the package-level function [VerifyChain].
 func (k *Known) VerifyChain(
 	chain [][]byte, root *x509.Certificate, now time.Time,
 ) (Identity, error) {

@@ -14,10 +14,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Data files are hashed before they are read, in case a file changes between the two steps. The
-// stored digest is then out of date, so the next comparison reports a change, which is safe. In the
-// opposite order, results from the old content would be stored with the new digest, and would
-// wrongly be accepted as current.
+// Data files are hashed before they are read. If a file changes in between, the stored digest is
+// out of date, and the next comparison correctly reports a change. If the file were hashed
+// afterwards, results from the old content would be stored with the new digest and wrongly accepted
+// as current.
 
 // publishedDigests returns the digests of the files of a published data set, such as MNIST. It
 // returns nil for any other kind of data, and if the data is read from a pipe.
@@ -93,9 +93,9 @@ func fileDigests(s DataSettings, schema *schemas.Schema) map[string]string {
 	return digests
 }
 
-// addRowDigests adds a digest for the training data and the test data, unless digests already has
-// one. It hashes the parsed rows and their owners. This covers data that is not a single file, such
-// as a directory of images.
+// addRowDigests adds the digests of the training data and the test data to the map, if they are
+// missing. It computes them from the parsed rows and their owners. This works for data that is not
+// a single file, such as a directory of images.
 func (r *rowsWithOwners) addRowDigests(digests map[string]string) {
 	split := min(len(r.all), len(r.owners))
 	add := func(key string, rows []schemas.Row, owners []int32) {

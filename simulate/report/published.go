@@ -52,8 +52,8 @@ func (s *Setup) Expected() []simulate.Expected {
 	for _, e := range b.Expected {
 		if whole := e.Metric != "accuracy" || len(e.Rounds) > 0 ||
 			values["rounds"] == s.values["rounds"]; whole {
-			// The published result is comparable. The condition above excludes only a final
-			// accuracy that was measured after a different number of rounds.
+			// Keep this published result. The only results left out are final accuracies that were
+			// measured after a different number of rounds.
 			out = append(out, e)
 		}
 	}

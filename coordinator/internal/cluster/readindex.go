@@ -36,9 +36,11 @@ func (r *Replica) isLeaderIn(term uint64) bool {
 }
 
 // confirmLeadership checks that this replica is still the leader in the given term. It waits until
-// a majority of the voters have acknowledged a message that was sent after the call started. The
-// raft library's VerifyLeader is not sufficient, because it also counts responses to earlier
-// messages and responses from non-voters. It is called only to trigger heartbeats immediately.
+// a majority of the voters have acknowledged a message that was sent after the call started.
+//
+// It calls the raft library's VerifyLeader only to trigger immediate heartbeats. VerifyLeader alone
+// is not sufficient, because it also counts responses to earlier messages and responses from
+// non-voters.
 func (r *Replica) confirmLeadership(ctx context.Context, term uint64) error {
 	since := r.acks.stamp(term)
 	_, lost := await(ctx, r, r.Raft.VerifyLeader)
@@ -70,7 +72,8 @@ type acks struct {
 	mu     sync.Mutex // guards the fields below
 	issued uint64     // issued is the sequence number of the most recently created stamp.
 	latest map[raft.ServerID]stamp
-	more   chan struct{} // more is closed and replaced whenever a peer acknowledges a newer message.
+	// The `more` channel is closed and replaced whenever a peer acknowledges a newer message.
+	more chan struct{}
 }
 
 func newAcks() *acks {
@@ -104,9 +107,9 @@ func (a *acks) send(
 	return nil
 }
 
-// majority reports whether a majority of the voters have acknowledged a message that was sent after
-// the logical timestamp since, in the same term. The leader itself is always included in the count.
-// The returned channel is closed at the next acknowledgement.
+// majority reports whether a majority of the voters have acknowledged a message that is newer than
+// the logical timestamp `since` and from the same term. The leader itself is always included in the
+// count. The returned channel is closed at the next acknowledgement.
 func (a *acks) majority(
 	servers []raft.Server, leader raft.ServerID, since stamp,
 ) (more <-chan struct{}, enough bool) {

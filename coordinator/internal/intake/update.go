@@ -32,7 +32,8 @@ type Update struct {
 	keys     func() []*seal.EpochKey
 	// budget limits the total memory of all cached payloads, including Plain.
 	budget *plaintextBudget
-	// queue is the semaphore that Receive acquired for this update. Release releases it.
+	// queue is the semaphore in which Receive acquired a slot for this update. Update.Release frees
+	// the slot.
 	queue Slots
 }
 

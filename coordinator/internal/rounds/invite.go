@@ -18,14 +18,16 @@ import (
 )
 
 const (
-	// A round without a goal opens only once a percentage of the recently seen nodes is online.
-	// defaultPresentPercent is the default for that percentage.
+	// defaultPresentPercent is the default percentage of the recently seen nodes that must be
+	// online before a round opens. It applies only to rounds without a goal (a target number of
+	// updates).
 	defaultPresentPercent = 50
 	DefaultSeenWindow     = state.DefaultSeen // default for SeenWindow
 )
 
-// SeenWindow returns how long a job treats a node as recently seen after the node's last call. A
-// round without a goal waits until a percentage of the recently seen nodes is online.
+// SeenWindow returns how long after its last call a node still counts as recently seen for a job.
+// If the job sets no goal (target number of updates), a round opens only once a percentage of these
+// nodes is online.
 func SeenWindow(job *choirv1.JobSpec) time.Duration {
 	return cmp.Or(time.Duration(job.SeenMs)*time.Millisecond, DefaultSeenWindow)
 }
@@ -34,22 +36,21 @@ func SeenWindow(job *choirv1.JobSpec) time.Duration {
 type selection struct {
 	free []string // nodes that can be invited now, sorted by name
 	need int      // need is the number of nodes that must be available for the round to open.
-	// The coming field is the number of offline nodes that are expected to connect shortly. Either
-	// they participated in the last round, or the job has only just started.
+	// `coming` is the number of offline nodes that are expected to connect shortly, because they
+	// participated in the last round or because the job has only just started.
 	coming int
-	// seen is the number of recently seen nodes that are able to participate, including those that
-	// are offline now.
+	// `seen` counts the recently seen nodes that are able to participate, including those that are
+	// offline now.
 	seen     int
 	excluded []*choirv1.NodeDecline
-	// The preparing field is the number of online nodes that are still fetching the job's text
-	// encoder or encoding their texts. The ready field is the number of nodes that could be
-	// invited.
+	// `preparing` counts the online nodes that are still fetching the job's text encoder or
+	// encoding their texts. `ready` counts the nodes that could be invited.
 	preparing, ready int
 }
 
-// enough reports whether enough nodes are available to open a round. If further nodes are expected
-// to connect shortly, it returns false until the round's goal is reached or the job's wait time has
-// passed. The waited argument is how long the round has waited so far.
+// enough reports whether enough nodes are available to open a round. While more nodes are expected
+// to connect, it also requires that the available nodes reach the round's goal, or that the job's
+// wait time is over. `waited` is how long the round has waited for nodes so far.
 func (n *selection) enough(job *choirv1.JobSpec, waited time.Duration) bool {
 	full := job.Goal > 0 && len(n.free) >= int(job.Goal)
 	return len(n.free) >= n.need &&
@@ -67,8 +68,8 @@ func (rs *Rounds) selection(
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
 		func(n string) bool { return barred[n] })
 	last, tried := lastClosed(j), failedEarlier(j, key.Round)
-	// again lists the available nodes that sent no update in an earlier attempt at this round. They
-	// are invited again only after a delay, and normally only if the round needs them.
+	// `again` lists the available nodes that sent no update in an earlier attempt at this round.
+	// They are reinvited only after a delay, and normally only if the round needs them.
 	var again []string
 	for _, name := range eligible {
 		one, known := all[name]
@@ -114,7 +115,7 @@ func (rs *Rounds) selection(
 	}
 	whole := countInWholeGroups(j, out.free, func(string) bool { return true })
 	// The last attempt may have failed only because some nodes were still preparing the job's text
-	// encoder. In that case, invite them again even if enough other nodes are available.
+	// encoder. In that case, invite those nodes again even if enough others are available.
 	prepared := j.Forgiven+1 == key.Attempt && len(state.EncoderBlobs(job)) > 0
 	if (len(out.free) < out.need || whole < int(job.MinimumCohort) || prepared) &&
 		waited >= retryDelay(j, key.Attempt-j.Past) {
@@ -125,7 +126,7 @@ func (rs *Rounds) selection(
 }
 
 // countInWholeGroups returns how many of the given nodes a job's next round could use. The nodes
-// must be sorted, and only those that satisfy the able predicate are considered.
+// must be sorted. Only nodes for which `able` returns true are considered.
 //
 // If the round requires complete fixed sets, a node is counted only if all members of its set are
 // available. Nodes that belong to no set are counted if there are enough of them to form a new set.
@@ -154,10 +155,10 @@ func countInWhole(fixed [][]string, smallest int, nodes []string, able func(stri
 	return n + newcomers
 }
 
-// retryDelay returns how long the leader waits before it invites nodes again that sent no update in
-// an earlier attempt. The delay gives other nodes time to become available, and grows with each
-// attempt. A round that requires complete fixed sets is retried indefinitely, so its delay grows to
-// 15 minutes.
+// retryDelay returns how long the leader waits before it reinvites the nodes that sent no update in
+// an earlier attempt. The delay gives other nodes time to become available. It grows with each
+// attempt, up to 100 seconds. The limit is 15 minutes for a round that requires complete fixed
+// sets, because such a round is retried indefinitely.
 func retryDelay(j *state.Job, attempt uint32) time.Duration {
 	n := time.Duration(min(attempt, 20))
 	if len(nextWholeSets(j)) > 0 {
@@ -166,8 +167,8 @@ func retryDelay(j *state.Job, attempt uint32) time.Duration {
 	return n * n * 250 * time.Millisecond
 }
 
-// requiredPresent returns how many nodes must be online before a round without a goal opens. This
-// is a percentage of seen, the number of recently seen nodes.
+// requiredPresent returns how many nodes must be online to open a round that has no goal (target
+// number of updates). The result is a percentage of `seen`, the number of recently seen nodes.
 func requiredPresent(job *choirv1.JobSpec, seen int) int {
 	return (seen*int(cmp.Or(job.PresentPercent, defaultPresentPercent)) + 99) / 100
 }
@@ -199,16 +200,16 @@ func failedEarlier(j *state.Job, number uint64) map[string]bool {
 		if r.Number != number || r.Phase != state.PhaseAbandoned || r.Attempt <= j.Past {
 			break
 		}
-		// This attempt used keys that were prepared during the previous round, and may have failed
-		// for that reason. Do not list its nodes, so that they can retry with fresh keys.
+		// This attempt may have failed because it used keys that were prepared during the previous
+		// round. Do not treat its nodes as failed, so that they can retry with fresh keys.
 		if r.Adopted() {
 			break
 		}
 		whole := len(j.WholeIn(r.Kind, r.Number)) > 0
 		for _, name := range r.Cohort {
-			// A round that requires complete fixed sets is retried indefinitely. If such an attempt
-			// failed after it had collected its updates, list all of its nodes, so that the next
-			// attempt is still delayed.
+			// A round that requires complete fixed sets is retried indefinitely, so its retries
+			// must be delayed. If its attempt failed after collecting the updates, treat all of the
+			// nodes as failed, which causes that delay.
 			if _, counted := r.Accepted[name]; !counted || whole && r.CutAt > 0 {
 				tried[name] = true
 			}
@@ -246,8 +247,8 @@ func (rs *Rounds) logExcluded(s *state.State, job string, nodes []*choirv1.NodeD
 	}
 }
 
-// bitmap returns one bit for each name in the roster argument. A bit is set if that name is also in
-// the second list, which must be sorted.
+// bitmap returns a bit set in which bit i is 1 if `names` contains roster[i]. `names` must be
+// sorted.
 func bitmap(roster, names []string) []byte {
 	out := make([]byte, (len(roster)+7)/8)
 	for i, name := range roster {
@@ -264,16 +265,15 @@ func (rs *Rounds) survey(
 ) presence.Statuses {
 	within := SeenWindow(job)
 	if lastClosed(j) == nil {
-		// Before the job's first round, fetch every node that has ever been seen. The round waits
-		// briefly for nodes that have never connected, but not for nodes that are known to be
-		// offline.
+		// Before its first round, a job waits briefly for nodes that have never connected. Include
+		// nodes that were last seen long ago, so that they are not mistaken for such new nodes.
 		within = presence.Retention
 	}
 	return rs.Survey(ctx, s, j, within)
 }
 
-// CheckProtocol returns an error if a node's version of choir is too old for a job. The speaks
-// argument is the node's protocol version. It is 0 for an absent node, which passes the check.
+// CheckProtocol returns an error if a node's protocol version (`speaks`) is too old for a job. An
+// absent node has version 0 and passes the check.
 func CheckProtocol(spec *choirv1.JobSpec, speaks uint32) error {
 	if speaks == 0 || speaks >= protocol.Of(spec.Protocol) {
 		return nil

@@ -63,9 +63,9 @@ func (rs *Rounds) Describe(
 // count as slow.
 const slowAfter = 5 * time.Second
 
-// slowNodes finds the nodes that are delaying an open round. The silent argument lists the nodes
-// that have not responded yet, and is modified. slowNodes returns the slow nodes that have made the
-// least progress, and the total number of slow nodes.
+// slowNodes finds the nodes that are delaying an open round. It returns those that have made the
+// least progress, and the total number of slow nodes. `silent` lists the nodes that have not
+// responded yet; slowNodes modifies that slice.
 func (rs *Rounds) slowNodes(
 	ctx context.Context, s *state.State, job string, r *state.Round, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {

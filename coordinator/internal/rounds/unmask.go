@@ -36,23 +36,23 @@ const (
 type unmasking struct {
 	maskedAggregation
 	round *state.Round
-	// The localSums map holds the batch sums that this coordinator still has in memory, by batch
-	// ID. A sum is removed from the map when it is used.
+	// localSums holds the sums of update batches that this coordinator still has in memory, keyed
+	// by batch ID. A sum is removed once it is used.
 	localSums map[state.Digest]PartialSum
 
 	mu sync.Mutex // guards localSums and the fields below while groups are unmasked
-	// The needs slice holds, for each group, how many members must have sent their secret shares
-	// before the leader next tries to unmask the group. The value is 0 if the group is already
-	// unmasked or has failed permanently.
+	// needs[g] is the number of members of group g that must have sent their secret shares before
+	// the leader next tries to unmask that group. It is 0 if the group is already unmasked or has
+	// failed permanently.
 	needs []int
 	all   roundUpdates
-	// The needsMore flag is true if a group received an invalid secret share, and therefore needs
-	// the shares of one more member.
+	// needsMore is true if a group cannot be unmasked until one more member sends its secret
+	// shares, because an earlier share was invalid.
 	needsMore bool
 	cause     error // the most recent error from unmasking a group
 
-	// The withheld list names the nodes whose update was accepted but contained no evaluation for
-	// their fixed set.
+	// `withheld` lists the nodes whose update was accepted but contained no evaluation for their
+	// fixed set.
 	withheld []string
 }
 
@@ -101,10 +101,9 @@ func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUp
 	return &u.all, nil
 }
 
-// transferLeadership handles a leader that cannot decrypt the round's secret shares, and therefore
-// cannot unmask the sum. It hands leadership to a reachable coordinator that has one of the round's
-// keys. It does nothing if this coordinator can decrypt the shares, or if no such coordinator is
-// reachable.
+// transferLeadership hands over leadership if this coordinator cannot decrypt the round's secret
+// shares, and therefore cannot unmask the sum. It chooses a reachable coordinator that has one of
+// the round's decryption keys. If there is none, it does nothing.
 func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Round) error {
 	s := m.Replica.State()
 	if m.CanDecrypt(s, r) {
@@ -278,8 +277,8 @@ func (u *unmasking) unmaskGroup(
 	return total, sets, faults, nil
 }
 
-// blame records an incident for each member that sent invalid shares. If the bad argument is true,
-// it also records that the group's sum is invalid.
+// blame records an incident for each group member that sent invalid secret shares. If `bad` is
+// true, it also records that the group's sum is invalid.
 func (u *unmasking) blame(ctx context.Context, group int, faults []secagg.Fault, bad bool) error {
 	members := u.round.Masks.Groups[group].Members
 	var incidents []*choirv1.RecordIncident

@@ -24,8 +24,8 @@ func SetKeys(text []byte, values map[string]string) (_ []byte, err error) {
 	return text, nil
 }
 
-// replaceEntry replaces the top-level entry for key with the given line. It removes the old lines
-// from the key up to and including the first line of the value.
+// replaceEntry replaces a top-level entry of a YAML document with the given line. The replaced text
+// runs from the line of the key through the first line of its value.
 func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -45,8 +45,8 @@ func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
 	return bytes.Join(slices.Replace(lines, k.Line-1, v.Line, line), nil), nil
 }
 
-// SetInItem sets a key in one item of a top-level list of a YAML document. It selects the item by
-// its name key. Comments are preserved.
+// SetInItem edits one item of a top-level list in a YAML document. It finds the item whose "name"
+// field equals `name`, and sets `key` to `value` in that item. Comments are preserved.
 func SetInItem(text []byte, list, name, key, value string) ([]byte, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {

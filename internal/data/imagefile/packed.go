@@ -4,8 +4,8 @@ package imagefile
 // this size exactly.
 const Packed = 6
 
-// Pack stores pixels as integers of Packed bytes each, with the first byte in the lowest bits. Rows
-// store images in this form.
+// Pack packs the pixels into float64 values, six bytes (see [Packed]) per value. Each value is an
+// integer whose lowest bits hold its first byte. Rows store images in this form.
 func Pack(pixels []byte, into []float64) {
 	for i := range into {
 		var bits uint64

@@ -13,8 +13,8 @@ import (
 	"choir.example/internal/data/readers/parse"
 )
 
-// readMaybeGzip opens the file name in dir, falling back to name.gz, and passes its decompressed
-// content to read.
+// readMaybeGzip opens the named file in dir, and passes its decompressed content to the `read`
+// callback. If the file does not exist, it tries the same name with the suffix ".gz".
 func readMaybeGzip(dir, name string, read func(path string, r io.Reader) error) error {
 	path := filepath.Join(dir, name)
 	f, err := os.Open(path)

@@ -106,20 +106,21 @@ func GenerateShop(seed uint64, users, items, sessions int) (*Shop, error) {
 	return s, nil
 }
 
-// cents rounds to two decimal places, as in the files.
+// cents rounds x to two decimal places, which is the precision of prices in the generated CSV
+// files.
 func cents(x float64) float64 { return math.Round(x*100) / 100 }
 
 // ShopSchema returns the schema of a shop's sessions.
 func ShopSchema() (*schemas.Schema, error) { return schemas.ParseSchema(shopJSON) }
 
-// session is one visit.
+// session is one visit to the synthetic shop, in which a user views an item.
 type session struct {
 	user, item, hour, device, source, pages int
 	seconds, paid                           float64
 	discount, favourite                     bool
 }
 
-// draw generates a session.
+// draw generates one random visit to the shop.
 func (s *Shop) draw(rng *rand.Rand) session {
 	v := session{user: rng.IntN(len(s.users)), item: rng.IntN(len(s.items)), hour: rng.IntN(24)}
 	v.device, v.source = pick(rng, .4, .5), pick(rng, .3, .4, .2)

@@ -29,8 +29,8 @@ var (
 		"2006-01-02T15:04Z07:00"}
 )
 
-// isNumber parses a numeric time into x and reports whether it succeeded. It rules out dates first,
-// because most times are not numbers and a parse error is expensive.
+// isNumber reports whether a time value is a plain number, and if so stores it in x. It rules out
+// dates before it tries to parse, because most times are dates and a failed parse is expensive.
 func isNumber(text string, x *float64) bool {
 	return !isYearFirst(text) && !strings.Contains(text, ":") && ParseNumber(text, x) == nil
 }
@@ -56,7 +56,8 @@ func (c *Column) parseTime(text string) (float64, error) {
 	return float64(t.Unix()) + float64(t.Nanosecond())/1e9, nil
 }
 
-// ReadTime parses a date and time. zone is used if the text does not specify one.
+// ReadTime parses a date and time. If the text has no time zone, it is interpreted in the given
+// zone.
 func ReadTime(text string, zone *time.Location) (time.Time, error) {
 	plain := strings.ToUpper(text)
 	if bare := strings.TrimSuffix(strings.TrimSuffix(plain, " UTC"), " GMT"); bare != plain {
@@ -167,9 +168,9 @@ func digitsValue(digits string) int {
 	return n
 }
 
-// DateOrder infers the day/month order of a date that ends with the year. It returns "" unless
-// exactly one of the two numbers is above 12. certain is false for a date such as 21/03/15, which
-// could also start with the year.
+// DateOrder infers whether the day or the month comes first in a date that ends with the year. It
+// returns "" unless exactly one of the first two numbers is above 12. The second result is false
+// for a date such as 21/03/15, which could also start with the year.
 func DateOrder(text string) (order string, certain bool) {
 	switch m := yearLast(text); {
 	case m == nil:

@@ -13,7 +13,8 @@ var ErrMissingColumn = errors.New("the file lacks a column of the schema")
 // 2.
 var ErrLabelWords = errors.New("the boolean label has non-standard values")
 
-// ErrMissingWord is wrapped by errors about a word that may mean a missing value.
+// ErrMissingWord is wrapped by errors about a cell whose text looks like a placeholder for a
+// missing value.
 var ErrMissingWord = errors.New("text that marks a missing value must be declared explicitly")
 
 var (

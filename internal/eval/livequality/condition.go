@@ -13,8 +13,8 @@ import (
 const (
 	MaxTables  = 16
 	MaxModels  = 16
-	MaxPoints  = 56 // daily metric values per model
-	MaxDrifted = 8  // columns with data drift, per model
+	MaxPoints  = 56 // maximum number of daily metric values for each model
+	MaxDrifted = 8  // maximum number of drifted columns reported for each model
 )
 
 // DayOf returns the UTC day of t as the number of days since 1 January 1970.

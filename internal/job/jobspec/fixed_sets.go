@@ -16,12 +16,15 @@ type Sets struct {
 	MinSize int // number of nodes needed to form a new fixed set
 }
 
-// Sample selects a cohort from the sorted list of available nodes (free). The want argument is the
-// target size. The cohort may be slightly larger, but never exceeds maxN.
+// Sample selects a cohort from `free`, the sorted list of available nodes. The cohort may be
+// slightly larger than the target size `want`, but never exceeds maxN.
 //
 // A fixed set whose members are all available is never split. Nodes that belong to no set are
-// selected in groups large enough to form one. Each node has about the same probability of being
-// selected. Coordinators call Sample when they replay their logs, so its result must never change.
+// selected in groups large enough to form a new set. Each node has about the same probability of
+// being selected.
+//
+// The algorithm must never change, because coordinators call Sample again when they replay their
+// logs.
 func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []string) {
 	order := make(map[string]uint64, len(free))
 	for _, node := range free {
@@ -39,8 +42,8 @@ func (s Sets) Sample(seed uint64, free []string, want, maxN int) (cohort []strin
 	return cohort
 }
 
-// samplingUnits partitions the available nodes (free) into groups. Sample selects either all nodes
-// of a group or none of them. The order argument maps each available node to a random number.
+// samplingUnits partitions the available nodes (`free`) into groups. Sample selects either all
+// nodes of a group or none of them. `order` maps each available node to a random number.
 func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]string) {
 	placed := map[string]bool{}
 	unable := func(node string) bool { _, ok := order[node]; return !ok || placed[node] }
@@ -60,8 +63,9 @@ func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]st
 		}
 	}
 	newcomers := slices.DeleteFunc(slices.Clone(free), unable)
-	// Shuffle the nodes that belong to no fixed set. Sample later sorts the groups by the same
-	// random numbers, so use only the low 32 bits here to keep the two orders independent.
+	// Shuffle the nodes that belong to no fixed set, by sorting them by their random numbers. Use
+	// only the low 32 bits, so that this order is independent of the order in which Sample picks
+	// groups, which uses the full numbers.
 	slices.SortStableFunc(newcomers,
 		func(a, b string) int { return cmp.Compare(uint32(order[a]), uint32(order[b])) })
 	return slices.AppendSeq(lots, slices.Chunk(newcomers, s.MinSize))

@@ -7,12 +7,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// InitialModel returns the model that a job starts from. Its parameters come from the given model,
-// or are initialised from the job's seed if that model is nil.
+// InitialModel returns the model that a job starts from. It takes the parameters from `given`, or
+// initialises them from the job's seed if `given` is nil.
 //
-// If the examples are table rows, the model includes the schema and the federated statistics t. The
-// exception is a multiclass model for protocol version 1, because nodes of that version can read it
-// only without a schema.
+// A model for tabular data also includes the schema and the federated statistics t. Multiclass
+// models for protocol version 1 omit both, because nodes of that version could not read them
+// otherwise.
 func (j Job) InitialModel(
 	spec *choirv1.JobSpec, t *schemas.Statistics, given *model.Model,
 ) *model.Model {

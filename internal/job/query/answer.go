@@ -25,7 +25,7 @@ type Answer struct {
 	Tables   []Table         `json:"tables"` // one table for each element of Question.Parts
 }
 
-// NonResponders lists nodes that did not respond to a query for the same reason.
+// NonResponders is a group of nodes that all had the same reason for not responding to a query.
 type NonResponders struct {
 	Nodes  []string `json:"nodes"`
 	Reason string   `json:"reason"`
@@ -139,14 +139,13 @@ func (p *Plan) measureResult(m measure, own, sum []int64, sketch int) MeasureRes
 // MaxRefinements is the maximum number of times that a query is repeated with finer bins.
 const MaxRefinements = 8
 
-// Refined returns a follow-up query that improves the precision of the quantiles in the result a.
-// The new query is a copy of q that requests finer histogram bins around those quantiles (see
-// Zoom). Refined returns nil if all quantiles are within Tolerance, or if the new query would
-// exceed MaxBytes.
+// Refined returns a follow-up query that estimates the quantiles of an answer more precisely. The
+// new query is a copy of q that requests finer histogram bins around those quantiles (see Zoom).
+// Refined returns nil if all quantiles are within Tolerance, or if the new query would exceed
+// MaxBytes.
 //
-// In a group with few values, a quantile exceeds Tolerance even if it is off by only half a
-// position in the sorted values. Such a quantile causes only one follow-up query. That query finds
-// the exact value if the value has few decimal digits.
+// With few values, even an error of half a rank exceeds Tolerance. Such an error causes at most one
+// follow-up query, which finds the exact quantile if it has few decimal digits.
 func (q *Question) Refined(a *Answer) *Question {
 	next, needed := *q, false
 	next.Zooms = nil
@@ -172,14 +171,14 @@ func (q *Question) Refined(a *Answer) *Question {
 }
 
 // ExceedsTolerance reports whether an estimated quantile is too imprecise. That is the case if its
-// RankError exceeds Tolerance and it is also off by more than half a position in the sorted values.
+// RankError exceeds both Tolerance and half the rank distance between two neighbouring values.
 func (m MeasureResult) ExceedsTolerance(q Quantile) bool {
 	return q.RankError > Tolerance && q.RankError > .5/float64(m.Values)
 }
 
 // DropCoarse removes imprecise quantiles from the result (see ExceedsTolerance), because they can
-// be far from any value in the data. Question.Refined needs these quantiles to build a follow-up
-// query, so call it first.
+// be far from any value in the data. Call Question.Refined before DropCoarse, because a follow-up
+// query is built from these quantiles.
 func (a *Answer) DropCoarse() {
 	for _, t := range a.Tables {
 		for _, c := range t.Cells {

@@ -19,14 +19,15 @@ const (
 var errTruncated = errors.New("the model difference is truncated, or has more values than " +
 	"the model")
 
-// Apply updates a node's copy of the model with the differences that it has downloaded, and returns
-// the updated model file. The chain argument holds one or more concatenated differences.
+// Apply applies downloaded model differences to a node's copy of the model file, and returns the
+// updated file. `chain` holds one or more concatenated differences.
 //
-// Apply normally modifies file in place and returns it. If the chain contains a difference made by
-// Edits, it returns a new slice instead. After an error, the content of file is undefined.
+// Apply normally modifies `file` in place and returns it. If a difference was created by the
+// function Edits, it returns a new slice instead. After an error, the content of `file` is
+// undefined.
 //
-// A chain that was made for a different model does not always cause an error, so check the digest
-// of the result.
+// Differences that were made for another model do not always cause an error, so check the digest of
+// the result.
 func Apply(file, chain []byte) (_ []byte, err error) {
 	a := applier{rest: chain}
 	for i := 1; len(a.rest) > 0; i++ {
@@ -53,7 +54,8 @@ type applier struct {
 	steps []int32 // reusable buffer for up to blockSize decoded integers
 }
 
-// apply applies the next difference to a file's tensors.
+// apply decodes the next model difference and applies it to `body`, the tensor data of a model
+// file.
 func (a *applier) apply(body []byte) error {
 	if len(a.rest) < 5 || a.rest[0] != version {
 		return errors.New("the model difference is truncated or has an unknown format version")
@@ -82,7 +84,7 @@ func (a *applier) apply(body []byte) error {
 }
 
 // readSpan decodes a count n from the model difference. It then removes the first n float32 values
-// from *body, the unprocessed part of the model's tensors, and returns them as bytes.
+// from *body and returns them as bytes. *body holds the model's remaining tensor data.
 func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	if span, ok := a.readItems(body, 4); ok {
 		return span, nil
@@ -91,8 +93,8 @@ func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 }
 
 // readItems decodes a count n from the model difference in a.rest. It then removes the first n
-// items of width bytes each from *from, and returns them. The from argument may point to a.rest
-// itself.
+// items from the slice that `from` points to, and returns them. Each item is `width` bytes long.
+// That slice may be a.rest itself.
 func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) {
 	n, size := binary.Uvarint(a.rest)
 	if size <= 0 {
@@ -123,8 +125,8 @@ func (a *applier) add(span []byte, step float32) (err error) {
 			// product keeps a parameter of -0 unchanged when q is 0.
 			x[i] -= float32(float32(-q) * step)
 		}
-		// x normally shares its memory with span. If the file is not aligned in memory, x is a
-		// copy, and the new values have to be copied back.
+		// Copy the new values back into `span`. This matters only if the file is not aligned in
+		// memory; otherwise x and `span` share their memory.
 		span = span[copy(span, raw.Bytes(x)):]
 	}
 	return nil

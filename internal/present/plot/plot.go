@@ -133,7 +133,7 @@ const (
 	width, height            = 400.0, 230.0
 	left, right, top, bottom = 52.0, 12.0, 34.0, 40.0
 	legendLine               = 17.0 // height of one line in the legend
-	legendGap                = 7.0  // between the axis and the legend
+	legendGap                = 7.0  // space between the axis and the legend
 	tickHeight               = 9.0
 	dateWidth, digitWidth    = 52.0, 9.0 // maximum widths of a date label and a digit
 )
@@ -216,9 +216,9 @@ func (c Chart) legend() (es []legendEntry) {
 	return es
 }
 
-// colour returns the colour index of the i-th line. Reference lines (Level) are numbered after the
-// data lines. A chart with at most three lines of both kinds uses only the first three colours,
-// because its page might define no others.
+// colour returns the colour index of the i-th line, counting the data lines first and then the
+// reference lines (Level). A chart with at most three lines in total uses only the first three
+// colours, because its page might define no others.
 func (c Chart) colour(i int) int {
 	if len(c.Lines)+len(c.Levels) <= 3 {
 		return i % 3
@@ -289,8 +289,8 @@ func (t Ticks) draw(b *strings.Builder, x scale) {
 				height-bottom-tickHeight, height-bottom)
 		}
 	}
-	// Labels are placed from right to left. free is the left edge of the space that they already
-	// occupy.
+	// Labels are placed from right to left. `free` is the x position at which the remaining free
+	// space ends.
 	free := width
 	for i := min(len(t.X), len(t.Labels)) - 1; i >= 0; i-- {
 		half := digitWidth * float64(len(t.Labels[i])) / 2
@@ -369,8 +369,9 @@ func (c Chart) extent() (xLow, xHigh, yLow, yHigh float64, ok bool) {
 	return xLow, widen(xLow, xHigh, 1), yLow, widen(yLow, yHigh, 1e-3), true
 }
 
-// widen returns the upper end for an axis that covers [low, high]. The result is normally high. It
-// is larger if the range is so narrow that its ticks would be indistinguishable in float64.
+// widen returns the upper end of an axis that covers [low, high]. It normally returns `high`
+// unchanged. It returns a larger value if the range is too narrow for float64 to distinguish the
+// ticks.
 func widen(low, high, minSpan float64) float64 {
 	if size := max(math.Abs(low), math.Abs(high)); high-low <= max(size*1e-9, 1e-290) {
 		return high + max(size*.1, minSpan)
@@ -386,7 +387,8 @@ func ticks(low, high, step float64) (vs []float64) {
 	return vs
 }
 
-// niceStep returns a round tick spacing that divides span into about five steps.
+// niceStep returns a round-numbered tick spacing that divides an axis range of the given size into
+// about five steps.
 func niceStep(span float64) float64 {
 	raw := span / 5
 	power := math.Pow(10, math.Floor(math.Log10(raw)))

@@ -12,7 +12,8 @@ import (
 
 // With returns a Python interpreter that has the given comma-separated packages, or fails the test.
 // Pass "json" if only the standard library is needed. If CHOIR_PYTHON is set, only that interpreter
-// is tried. Otherwise With prefers the system Python, for which Debian installs its packages.
+// is tried. Otherwise the system Python is tried first, because Debian's Python packages are
+// installed there.
 func With(t testing.TB, names string) string {
 	t.Helper()
 	const has = "import importlib.util as u, sys; " +
@@ -59,8 +60,8 @@ func read(t testing.TB, path string) string {
 }
 
 // Trainer writes the script to dir as train.py, next to choir.py, and runs it with --save to create
-// start.safetensors. The needs argument lists the Python packages that the script requires. Trainer
-// returns the command that runs the script and the path of the saved model.
+// start.safetensors. `needs` lists the Python packages that the script requires. Trainer returns
+// the command that runs the script and the path of the saved model.
 func Trainer(t testing.TB, dir, needs, script string) (command []string, start string) {
 	t.Helper()
 	files := map[string]string{"train.py": script, "choir.py": Example(t, "choir.py")}

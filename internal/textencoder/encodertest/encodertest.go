@@ -103,7 +103,7 @@ func weights(seed uint64, ids int) []byte {
 	return bytes.Join(parts, nil)
 }
 
-// Dir writes the files of Folder to a temporary directory and returns its path.
+// Dir writes the test encoder's files (see [Folder]) to a temporary directory and returns its path.
 func Dir(t testing.TB, seed uint64) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -73,8 +73,7 @@ func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 		err = f.awaitPersonal(ctx)
 	}
 	// Advance the clock by a second before the next rows are imported. Nodes record arrival times
-	// in whole seconds, so rows that arrived in the same second as the last run started would not
-	// count as new.
+	// in whole seconds, so the rows would otherwise seem no newer than the start of the last run.
 	f.clockOffset.Add(int64(time.Second))
 	if ctx.Err() != nil {
 		return a, context.Cause(ctx)
@@ -82,8 +81,8 @@ func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	return a, err
 }
 
-// waitTimeout is how long the job may wait for nodes before that day's run is given up. It is also
-// how long a node may take to accept or reject a release.
+// waitTimeout is how long the job may wait for nodes before the replay abandons that day's run. It
+// also limits how long a node may take to accept or reject a release.
 const waitTimeout = time.Minute
 
 var errJobStalled = errors.New("the job has stalled")
@@ -174,8 +173,8 @@ func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 }
 
 func (f *Fleet) hasRefused(name string) bool {
-	// The error is ignored. It concerns only the part of the status about the node's spool
-	// directory, which is not used here.
+	// Status fails only if it cannot inspect the node's spool directory. That information is not
+	// needed here, so ignore the error.
 	s, _ := f.Node(name).Status()
 	for _, w := range s.Worth {
 		if w.Refused != nil && w.Refused.Release >= f.LatestRelease {
@@ -191,8 +190,8 @@ func (f *Fleet) awaitPersonal(ctx context.Context) error {
 	isDue := func(p node.PersonalModel) bool { return p.Due }
 	for _, m := range f.Members {
 		for f.job.Spec.Personalise && !m.offline {
-			// The error is ignored. It concerns only the part of the status about the node's spool
-			// directory, which is not used here.
+			// Status fails only if it cannot inspect the node's spool directory. That information
+			// is not needed here, so ignore the error.
 			s, _ := f.Node(m.Name).Status()
 			if !slices.ContainsFunc(s.Personal, isDue) {
 				break

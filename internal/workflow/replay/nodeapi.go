@@ -65,8 +65,8 @@ type inferResponse struct {
 	}
 }
 
-// decodeScored finds, among the outputs in a prediction response, the one that the replay compares
-// with the true labels. It decodes that output's JSON data into the given value.
+// decodeScored decodes one output of a prediction response into the given value. It selects the
+// output that the replay compares with the true labels.
 func (r *inferResponse) decodeScored(into any) error {
 	for _, o := range r.Outputs {
 		if isScoredOutput(o.Name) {
@@ -76,8 +76,8 @@ func (r *inferResponse) decodeScored(into any) error {
 	return errors.New("the model has no output that can be scored")
 }
 
-// predict sends rows without their labels to a node's prediction server. The repeats argument
-// allows a recommender to recommend items that the customer already has.
+// predict sends rows without their labels to a node's prediction server. If `repeats` is true, a
+// recommender may recommend items that the customer already has.
 func (f *Fleet) predict(
 	ctx context.Context, at int, queries []query, repeats bool,
 ) (predictions []prediction, pending []pendingFeedback, err error) {

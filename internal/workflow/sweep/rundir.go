@@ -21,13 +21,13 @@ import (
 	"choir.example/simulate/report"
 )
 
-// runDir is the directory of one run. It holds the experiment and the per-round results, and
-// finally the result and an HTML page. While the run is unfinished, it also holds a snapshot for
-// --resume and, with fidelity system, the data of the coordinators and nodes. Files are replaced
-// atomically.
+// runDir is the directory of one experiment run. It holds the experiment and the per-round results.
+// A finished run also has its final result and an HTML page. An unfinished run has a snapshot for
+// --resume. If it uses real coordinators and nodes (fidelity "system"), it also has their data.
+// Files are replaced atomically.
 type runDir struct {
 	path         string
-	system       bool // the run's fidelity is system
+	system       bool // the run uses real coordinators and nodes (fidelity "system")
 	resumed      bool // the directory holds an earlier, unfinished run
 	points       []simulate.Point
 	lastSnapshot time.Time     // time of the last snapshot, or of the start
@@ -144,9 +144,9 @@ func fidelityLine(fidelity simulate.Fidelity) []byte {
 	return fmt.Appendf(nil, "# run with --fidelity %s\n", fidelity)
 }
 
-// withoutPersonal returns a copy of x without the setting "personalise: true". Runs that were
-// stored before this setting became the default lack it, and can be matched against the copy.
-// Resuming them is safe, because the setting does not affect any round.
+// withoutPersonal returns a copy of x without the setting "personalise: true". The copy is used to
+// recognise runs that were stored before this setting became the default. Such runs are safe to
+// resume, because the setting does not affect any round.
 func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	if x.Personalise != nil && *x.Personalise {
 		x.Personalise = nil
@@ -154,8 +154,8 @@ func withoutPersonal(x simulate.Experiment) *simulate.Experiment {
 	return &x
 }
 
-// withClipping returns x with a default for privacy.clipping. It changes only a private experiment
-// that does not specify this setting.
+// withClipping returns a copy of x in which privacy.clipping has the given value. The copy is
+// unchanged if x already has this setting or does not use differential privacy.
 func withClipping(x simulate.Experiment, clipping string) *simulate.Experiment {
 	if x.Privacy.Clipping == "" && mechanism.Calibrates(x.Privacy) {
 		x.Privacy.Clipping = clipping
@@ -198,8 +198,9 @@ func (d *runDir) lock() error {
 	return d.handleLock(lockdir.Lock(d.file(lockFile)))
 }
 
-// handleLock handles the result of a lock attempt. Network file systems may not support locks. That
-// is not an error, because each machine of a sweep runs different cells.
+// handleLock handles the result of an attempt to lock the run's directory. It continues without a
+// lock if the file system has no locks, as on some network file systems. This is safe because the
+// machines that share a sweep work on different runs.
 func (d *runDir) handleLock(unlock func(), err error) error {
 	if errors.Is(err, lockdir.ErrUnsupported) {
 		unlock, err, d.noLocks = func() {}, nil, true

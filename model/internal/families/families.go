@@ -1,9 +1,9 @@
 // Package families implements the model families: neural networks, boosted trees, imported forests,
-// co-occurrence counts, and external models that another program trains. Package model calls
-// [Compile] to turn an architecture into a [Compiled] model of the matching family.
+// co-occurrence counts, and external models that another program trains. [Compile] turns an
+// architecture into a [Compiled] model of the matching family, and is called by package model.
 //
-// Package family defines what a family does in a round. In addition, each family here describes its
-// tensors and may support int8 prediction and ONNX export.
+// Each family implements the family.Family interface, which covers its work in a round. It also
+// describes its tensors, and may support int8 prediction and ONNX export.
 //
 // To add a family, write a file with a compile function and add an entry to familyDefs.
 package families
@@ -93,14 +93,15 @@ type Compiled struct {
 	Output  []int       // shape of one example's outputs
 	Tensors flat.Layout // layout of the parameters, in order
 	Layers  []nn.LayerInfo
-	// Trained is the part of the model that is trained with gradients; its parameters come first.
-	// It points to this Compiled if the whole model is trained that way, and is nil if no part is.
+	// Trained is the part of the model that is trained with gradients, or nil if there is none. Its
+	// parameters precede all others. If the whole model is trained with gradients, Trained points
+	// back to this struct.
 	Trained *Compiled
 	// Net is the neural network that is trained with gradients. It is nil if the model has no
 	// network, or if an external trainer runs the model.
 	Net *nn.Network
-	// runBy is the error to return when choir is asked for an operation on a model that only
-	// another program can run. It is nil for other models.
+	// runBy is set for a model that only another program can run. It is the error that choir
+	// returns for operations that it cannot perform on such a model.
 	runBy error
 
 	// Compile sets the fields below.
@@ -191,15 +192,15 @@ type (
 	int8Capable interface {
 		int8Predictor(tensors []flat.Int8Tensor) family.Predictor
 	}
-	// onnxExporter is implemented by families that can be exported to ONNX. The weights argument
-	// holds all of the model's tensors in order.
+	// onnxExporter is implemented by families that can be exported to ONNX. `weights` holds all of
+	// the model's tensors in order.
 	onnxExporter interface {
 		onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Value) onnx.Value
 	}
 )
 
-// CheckTables returns an error if the model cannot read the schema's columns, for example because
-// the schema allows an id that is outside the model's tables.
+// CheckTables returns an error if the model cannot read the schema's columns. For example, the
+// schema may allow more ids than the model's embedding table has rows.
 func (c *Compiled) CheckTables(s *schemas.Schema) error {
 	if c.Spec.Repeats() && s.LabelColumn().Kind != schemas.ID {
 		return fmt.Errorf("the last layer sets repeats, but label %s is not an id column; repeats "+

@@ -15,7 +15,7 @@ import (
 type Tensor struct {
 	Name   string // the layer's name, a dot and the tensor's role, as in dense1.weight
 	Shape  []int  // length of each axis; the values are stored in row-major order
-	Offset int    // index of its first value in the flat parameters
+	Offset int    // index of the tensor's first value in the flat parameter slice
 	// Weight marks a weight matrix whose last axis is the output axis. Files store that axis first,
 	// as other frameworks do, and int8 quantisation uses one scale per output.
 	Weight bool

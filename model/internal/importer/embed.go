@@ -36,9 +36,10 @@ func (c *call) embed(ids value) (value, error) {
 	return c.viewOf(l, slices.Concat(ids.shape, table.shape[1:]), ids.batchAxis)
 }
 
-// chooseRows rebuilds the table of the embedding layer l so that the input values can be used
-// directly as row indices. Each input column gets its own table, in which row i is the row that the
-// graph selects for the value i. If these tables are all equal, the columns share one.
+// chooseRows rebuilds the table of the embedding layer l so that input values can be used directly
+// as row indices. Each input column gets its own table. Row i of that table is the embedding that
+// the imported graph looks up for the input value i. If these tables are all equal, the columns
+// share one.
 func (b *builder) chooseRows(l *layer, origins []origin) error {
 	table, lists, alike := l.tensors[0], make([][]int, len(origins)), true
 	for i, o := range origins {

@@ -50,13 +50,13 @@ func CheckMLP(inputs int, hidden []int) error {
 }
 
 // CheckMLPBatch returns an error if a batch of the given number of rows is invalid for an MLP. The
-// inputs and hidden arguments must already have passed CheckMLP.
+// layer sizes (`inputs` and `hidden`) must already have passed CheckMLP.
 func CheckMLPBatch(inputs int, hidden []int, rows int) error {
 	return CheckRows(rows, max(inputs, slices.Max(hidden)))
 }
 
-// Hidden returns the widths of the hidden layers. ok is true only if s is exactly the spec that MLP
-// returns for these widths.
+// Hidden returns the widths of the hidden layers. The second result reports whether s is a plain
+// multilayer perceptron, exactly as [MLP] would build it.
 func (s Spec) Hidden() (widths []int, ok bool) {
 	if len(s.Input) != 1 || len(s.Layers) < 1 {
 		return nil, false

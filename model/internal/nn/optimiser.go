@@ -66,8 +66,8 @@ func (o Optimiser) Validate() error {
 	for _, f := range []struct {
 		name  string
 		value float64
-		// above describes the lower bound in error messages. A value of 0 is always accepted,
-		// because it selects the default.
+		// The `above` field is the lower bound as worded in error messages, such as "above 0". The
+		// value 0 itself is always accepted, because it selects the default.
 		above string
 	}{{"momentum", o.Momentum, "above 0"}, {"beta1", o.Beta1, "above 0"},
 		{"beta2", o.Beta2, "above 0"}, {"epsilon", o.Epsilon, "above 0"},

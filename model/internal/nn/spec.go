@@ -4,7 +4,7 @@
 // does not deal with other model families or with model files. See model/DESIGN.md for how training
 // works.
 //
-// Functions that package model exports under the same name are documented there.
+// The public package "model" re-exports some of these functions, and has their full documentation.
 package nn
 
 import (
@@ -139,7 +139,7 @@ const (
 
 // layerKind describes one kind of layer and how to build it.
 type layerKind struct {
-	fields    string // LayerSpec fields accepted besides name, kind and from
+	fields    string // accepted settings other than "name", "kind" and "from"
 	numInputs int    // number of inputs; 0 means two or more
 	build     func(l LayerSpec, in [][]int) (layer, error)
 }
@@ -191,8 +191,8 @@ func (s Spec) LayerName(i int) string {
 	return cmp.Or(s.Layers[i].Name, fmt.Sprintf("%s%d", s.Layers[i].Kind, i+1))
 }
 
-// CheckLayer returns an error if layer i has an invalid or duplicate name, or sets a field that it
-// does not accept. fields is a space-separated list of the fields specific to its kind.
+// CheckLayer returns an error if layer i has an invalid or duplicate name, or has a setting that
+// its kind does not accept. `fields` lists the settings specific to that kind, separated by spaces.
 func (s Spec) CheckLayer(i int, fields string) error {
 	l, name := s.Layers[i], s.LayerName(i)
 	taken := name == "input"
@@ -205,8 +205,8 @@ func (s Spec) CheckLayer(i int, fields string) error {
 	}
 	allowed := append(strings.Fields(fields), "name", "kind", "from")
 	if _, ok := kinds[l.Kind]; ok {
-		// Any known kind of layer may set "frozen" here. Compile later rejects the setting on a
-		// layer that has no parameters.
+		// Accept the "frozen" setting for every known kind of layer. Compile rejects it later if
+		// the layer has no parameters.
 		allowed = append(allowed, "frozen")
 	}
 	if i == len(s.Layers)-1 {
@@ -278,8 +278,8 @@ func checkShape(shape []int) error {
 	return nil
 }
 
-// Output returns the layer's output shape for the given input shapes. The layer's kind must be
-// valid, and in must have one shape for each of its inputs.
+// Output returns the layer's output shape for the given input shapes. The caller must pass one
+// shape for each of the layer's inputs, and l.Kind must be valid.
 func (l LayerSpec) Output(in [][]int) ([]int, error) {
 	built, err := kinds[l.Kind].build(l, in)
 	if err != nil {

@@ -5,9 +5,10 @@ import (
 	"choir.example/model/internal/onnx"
 )
 
-// where is a layer with three inputs: a condition and two alternatives. For each element, it
-// outputs the second input if the condition is positive, and the third input otherwise. Masking,
-// maximum and clamping are built from this layer. The condition gets no gradient.
+// where implements the "where" layer, which has three inputs: a condition and two alternatives. For
+// each element, it outputs the first alternative if the condition is positive, and the second
+// otherwise. Masking, maximum and clamping are built from this layer. The condition gets no
+// gradient.
 type where struct {
 	stateless
 	shape []int

@@ -16,9 +16,9 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 		span(at+1, cells, 2, 0, int64(e.units.maxPerRow.h))}
 }
 
-// Examples returns the number of rows that contributed to an update vector. The vector includes row
-// counts only for ordered inputs that have more bins than histogram cells. If the model has no such
-// input, the number is unknown and Examples returns 0.
+// Examples returns the number of rows that contributed to an update vector, or 0 if the vector
+// holds no row counts. Rows are counted only for an ordered input that has more bins than its
+// histogram has cells, and a model may have no such input.
 func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	for input := 0; input < len(e.Inputs) && rows == 0; input++ {
 		for at := binRangesOffset + input*numBinRanges; at < binRangesOffset+(input+1)*numBinRanges; at++ {

@@ -66,13 +66,13 @@ func (w intervalObjective) step(leaf []float64, rate float64) {
 	}
 }
 
-// calibrate adjusts a leaf's Newton step for each end of the prediction interval, so that the
-// held-out calibration rows determine the interval's overall width. All leaves inherit the root's
-// Newton step. calibrate replaces this inherited part with a step computed from the calibration
-// rows, or from all rows if none are held out.
+// calibrate adjusts a leaf so that the held-out calibration rows determine the overall width of the
+// prediction interval. For each end of the interval, a leaf's Newton step includes the root's step.
+// calibrate replaces the root's step with one computed from the calibration rows, or from all rows
+// if none are held out.
 //
-// The replacement step is scaled up, so that the ends have converged by the time early stopping
-// finds the best predicted value.
+// The replacement step is scaled up, so that the interval converges before early stopping ends the
+// training.
 func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate float64) {
 	for k := 1; k < len(leaf); k++ {
 		shared := root[k]
@@ -91,10 +91,9 @@ type calibrator interface {
 	calibrate(leaf, root []float64, held []gradSums, rate float64)
 }
 
-// maxDistinctWithoutHoldOut is a threshold on the number of possible combinations of input values.
-// If a model has at most this number, no rows are held out for calibration. Identical rows are
-// always held out together, so holding out rows would bias the predicted value if there were only a
-// few distinct rows.
+// maxDistinctWithoutHoldOut decides whether rows are held out for calibration. None are held out if
+// the model's inputs allow at most this many distinct rows. Identical rows are always held out
+// together, so with few distinct rows, holding some out would bias the predictions.
 const maxDistinctWithoutHoldOut = 1 << 12
 
 func (e *Ensemble) hasFewDistinctRows() bool {

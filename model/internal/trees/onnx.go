@@ -2,12 +2,12 @@ package trees
 
 import "choir.example/model/internal/onnx"
 
-// ONNX adds the operators that evaluate the finished trees to g. name is the name to use for the
-// tensor of leaf values.
+// ONNX adds operators that evaluate the finished trees to the graph g. The tensor of leaf values
+// gets the given name.
 //
 // The graph traverses all trees in parallel, one level at a time. For each split, it reads the bin
-// of the split's input and looks up the direction in a table. It does not use
-// TreeEnsembleRegressor, which cannot split on sets of categories.
+// of the split's input and looks up the direction in a table. The ONNX operator
+// TreeEnsembleRegressor is not used, because it cannot split on sets of categories.
 func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx.Value) onnx.Value {
 	m := e.model(params)
 	count, nodes := max(m.numFinished(), 1), 1<<e.Depth
@@ -30,8 +30,8 @@ func (e *Ensemble) ONNX(g *onnx.Graph, params []float32, name string, input onnx
 	root, inputOf, startOf := g.Ints(roots...), g.Ints(inputs...), g.Ints(starts...)
 	table := g.Constant(g.TempName("right"), onnx.Int8, []int{len(tables)}, tables)
 	bins := g.CastIDs(input)
-	// node holds the current node of each tree, with the shape [batch, trees]. It starts at the
-	// root, node 1.
+	// `node` is a tensor of shape [batch, trees] that holds the tree node that each row has reached
+	// in each tree. All rows start at the root, which is node 1.
 	node := g.Binary("Add", g.Binary("Mul", g.Gather(bins, g.Ints(make([]int, count)...), 1),
 		g.Ints(0)), g.Ints(1))
 	for range e.Depth {

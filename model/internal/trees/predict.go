@@ -133,9 +133,9 @@ func (b *bitBatch) route(m *paramView, codes []float32) {
 	}
 }
 
-// level moves the batch's rows from the nodes of one tree level to their children. It returns the
-// bit set of the rows that go to a right child. It decodes threshold splits itself instead of
-// calling paramView.decode, and must give the same results.
+// level moves the batch's rows one level down a tree. It returns the bit set of the rows that go to
+// a right child. Its decoding of threshold splits duplicates paramView.decode, and the two must
+// agree.
 func (b *bitBatch) level(m *paramView, codes []float32) (all uint64) {
 	masks, reach := b.masks, &b.reach
 	for place, code := range codes {

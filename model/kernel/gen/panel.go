@@ -26,10 +26,10 @@ func (g *generator) panelTiles() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// panelTile emits a matrix product kernel for the case where the right matrix and the rows of the
-// left matrix are contiguous. It sums in the same order as the general kernel. It also prefetches
-// its rows of dst. For each row of the right matrix, it prefetches one more vector from the address
-// in the kernel's `ahead` argument.
+// panelTile emits a matrix product kernel that requires contiguous memory for the right matrix and
+// for each row of the left matrix. The kernel sums in the same order as the general kernel. It
+// prefetches its output rows, and also one vector from its `ahead` pointer for each row of the
+// right matrix.
 func (g *generator) panelTile(name string, t tile) {
 	const unroll, line = 4, 64
 	g.begin(name, panelSignature, fmt.Sprintf("computes %d rows of a panel.", t.rows))

@@ -16,15 +16,14 @@ import (
 // cell also includes any remaining rows.
 func (r *Reader) Coarse() { r.coarse = true }
 
-// cellRows is, for each split, the size of the groups of consecutive rows (cells) that a reader
-// selects together after Reader.Coarse. Larger groups would hide recent changes in the data of
-// small nodes.
+// cellRows is the number of rows per cell in each split. A cell is a group of consecutive rows that
+// are always selected together (see Reader.Coarse). Larger cells would hide recent changes in the
+// data of small nodes.
 var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, trainAndValidation: 50}
 
-// inCells rounds the number of newest rows to select (wanted), so that the selection consists of
-// whole cells. Cells are fixed-size groups of rows; see Reader.Coarse. The all argument is the
-// total number of rows. If no rounded number lies between minRows and maxRows, inCells returns
-// maxRows.
+// inCells rounds `wanted`, the number of newest rows to select, so that the selection consists of
+// whole cells. A cell is a fixed-size group of rows (see Reader.Coarse). `all` is the total number
+// of rows. If no rounded number lies between minRows and maxRows, the result is maxRows.
 func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	cell := cellRows[part]
 	minRows = max(minRows, cell)
@@ -38,8 +37,8 @@ func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	return n
 }
 
-// inCells returns a selection of about as many of the newest rows as s has, rounded to whole cells.
-// Cells are fixed-size groups of rows; see Reader.Coarse.
+// inCells rounds the selection s, which consists of the newest rows, to whole cells and returns the
+// new selection. A cell is a fixed-size group of rows (see Reader.Coarse).
 func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	f := filter{part: s.part, from: earliest, until: noDeadline}
 	all, err := s.count(f)
@@ -56,20 +55,19 @@ func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	return s.count(f)
 }
 
-// coarseBandEnd returns the number of rows in the given age band and all newer bands, out of a
-// total of all rows. An age band is a group of rows of similar age.
+// coarseBandEnd returns the number of rows in the given age band and the newer bands together. An
+// age band is a group of rows of similar age. `all` is the total number of rows.
 //
-// The boundary is rounded to whole cells, which are fixed-size groups of rows (see Reader.Coarse).
-// Without this rounding, the band sizes summed over a fixed set of nodes could reveal each node's
-// exact row count.
+// The result is rounded to fixed-size groups of rows (see Reader.Coarse). Exact band sizes could
+// reveal each node's row count, even when summed over a fixed set of nodes.
 func coarseBandEnd(part store.Part, all, band int) int {
 	cells := all / cellRows[part]
 	return all - (cells-shareOf(cells, review.BandEnd(band)))*cellRows[part]
 }
 
 // coarseBandStarts divides the validation rows into age bands (groups of rows of similar age), and
-// returns the stamp at which each band starts. Unlike bandStarts, it rounds the boundaries as
-// Reader.Coarse requires, and never estimates them from a sample.
+// returns the timestamp at which each band starts. Unlike bandStarts, it never estimates the
+// boundaries from a sample, and it rounds them to fixed-size groups of rows (see Reader.Coarse).
 func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	all, err := r.count(filter{part: store.Validation, from: earliest, until: noDeadline})
 	if err != nil {
@@ -89,10 +87,10 @@ func (r *Reader) coarseBandStarts() ([]stamp, error) {
 	return starts, err
 }
 
-// coarseAges returns a table's row counts by age, given its total number of rows (all) and its
-// number of new rows (recent). The counts are rounded to fixed-size groups of rows (see
-// Reader.Coarse). With exact counts, requests with different start times could reveal when each row
-// arrived.
+// coarseAges returns the number of rows in each age band of a table, and the number of new rows.
+// `all` is the exact total, and `recent` is the exact number of new rows. The results are rounded
+// to fixed-size groups of rows (see Reader.Coarse). Exact results would let a series of requests
+// with different start times reveal when each row arrived.
 func coarseAges(all, recent int) (a Ages) {
 	newer, cell := 0, cellRows[trainAndValidation]
 	for band := range a.Bands {

@@ -154,7 +154,7 @@ func Chunks(
 }
 
 // CountingCoordinator adds a coordinator that responds to each upload with a receipt. It sends the
-// digest of each update on the got channel.
+// digest of each update to the given channel.
 func (p *Federation) CountingCoordinator(name string, got chan<- [32]byte) *Service {
 	s := &Service{}
 	cred := p.Coordinator(name, s)

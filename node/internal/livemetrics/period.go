@@ -31,8 +31,8 @@ type Period struct {
 	Local    livequality.Score `json:"alone,omitzero"`
 }
 
-// models records whether a personal model and a local model are evaluated in addition to the
-// federated model.
+// models is a pair of flags that say whether a personal model and a local model are evaluated in
+// addition to the federated model.
 type models struct{ personal, local bool }
 
 func (p Period) models() models { return models{p.Personal.Rows > 0, p.Local.Rows > 0} }
@@ -84,8 +84,8 @@ func (c *checkedPredictor) Predict(x, outputs []float32) {
 	}
 }
 
-// measure evaluates the models on the rows that arrived on day d. It skips the rows up to the
-// position given by the after argument.
+// measure evaluates the models on the rows that arrived on day d. It reads only the rows that
+// follow the position `after`.
 func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {

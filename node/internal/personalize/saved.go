@@ -33,7 +33,7 @@ type savedModel struct {
 	Model  *personal.Model
 	Time   time.Time // when the training rows were read
 	Rows   int       // number of rows that the model was trained on
-	Stored int       // number of training and validation rows in the table at Time
+	Stored int       // number of training and validation rows when the table was read
 }
 
 func fileName(model string) string {
@@ -45,7 +45,8 @@ func (a *Adapter) file(model string, source *store.Snapshot) (sealedfile.File, e
 	return sealedfile.In(a.Dir, fileName(model), box), err
 }
 
-// Load loads the saved personal models of the releases in use, and destroys all other saved ones.
+// Load loads the saved personal models of the releases in use. It destroys the saved personal
+// models of all other releases.
 func (a *Adapter) Load() {
 	if a.Server != nil {
 		for _, used := range a.Server.InUse() {

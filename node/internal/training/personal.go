@@ -33,8 +33,8 @@ func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
 	return c.read(personalFile(job))
 }
 
-// savePersonal stores a job's personal state (see personalFile) from both before and after a
-// round's training. The earlier state is needed if the round is repeated.
+// savePersonal stores two versions of a job's personal state (see personalFile): one from before a
+// round's training and one from after it. The earlier version is needed if the round is repeated.
 func (c *StrategyState) savePersonal(job string, round uint64, before, after []byte) error {
 	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
 	if err := c.write(previousPersonalFile(job), previous); err != nil {

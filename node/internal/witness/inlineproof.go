@@ -30,8 +30,8 @@ type inlineProof struct {
 }
 
 // WithReply returns a context that carries a consistency proof which was delivered with a release.
-// The req argument is the result of Request, and reply is the coordinator's reply to it; both may
-// be nil. When Admit is given this context, it tries that proof before it calls a coordinator.
+// `req` is the result of Request, and `reply` is the coordinator's reply to it; both may be nil. If
+// Admit is called with this context, it tries that proof before it calls a coordinator.
 func WithReply(
 	ctx context.Context, req *choirv1.ProveHeadRequest, reply *choirv1.ProveHeadReply,
 ) context.Context {

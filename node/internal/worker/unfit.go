@@ -20,7 +20,8 @@ const MaxUnfit = 64
 // job as unsuitable until the data or the job changes.
 func (w *Worker) rememberUnfit(t training.Task) {
 	needs, err := w.Trainer.RequirementsOf(t)
-	// Queries are not recorded. A query has only one round, so there are no later tasks to avoid.
+	// Do not remember a query job. It has only one round, so the node will get no further tasks
+	// from it.
 	if err != nil || !w.ReportUnfit || t.Spec.Declared.Query {
 		return
 	}
@@ -55,18 +56,18 @@ func (w *Worker) checkUnfitJobs() (unmet []training.Requirements, reported []*ch
 	return unmet, reported
 }
 
-// These constants limit how often the node rechecks the jobs whose requirements its data does not
-// meet. Rows may arrive many times a second, and a check may read all rows. After a check that
-// finds no change, the node therefore waits recheckShare times as long as the check took, and at
-// least recheckPause.
+// These constants limit how often the node rechecks the jobs that its data does not suit. A limit
+// is needed because rows may arrive many times a second, and a check may read all rows. After a
+// check that finds no change, the node pauses for recheckShare × the duration of the check, or for
+// recheckPause if that is longer.
 const (
 	recheckPause = 250 * time.Millisecond
 	recheckShare = 50
 )
 
-// UntilDataChange returns the context for a long poll that reports jobs as unsuitable for the
-// node's data. If the data changes so that this report is out of date, the context is cancelled and
-// the node can poll again with a new report. The caller must call stop before it uses the worker
+// UntilDataChange returns a context for a long poll in which the node reports the jobs that its
+// data does not suit. The context is cancelled when a change in the data makes that report out of
+// date, so that the node can poll again. The caller must call `stop` before it uses the worker
 // again.
 func (w *Worker) UntilDataChange(
 	ctx context.Context, reported []*choirv1.Unfit,

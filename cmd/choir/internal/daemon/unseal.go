@@ -59,8 +59,8 @@ func (k UnsealKeys) Check() error {
 	return nil
 }
 
-// readUnsealSecret reads the secret that encrypts and decrypts the keys. The fresh argument is true
-// if the user is choosing a new passphrase.
+// readUnsealSecret reads the secret that encrypts and decrypts the keys in dir. `fresh` is true if
+// the user is choosing a new passphrase.
 func (k UnsealKeys) readUnsealSecret(
 	t *cli.Terminal, dir string, fresh bool,
 ) (u seal.Unseal, err error) {

@@ -45,10 +45,10 @@ func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 	return n.ChooseNode(t)
 }
 
-// RequireNodeBy selects the shop for KEY=VALUE inputs that will be stored as a row. If the shops
-// share one data file, a column of that file assigns rows to shops. Unless a flag selects the shop,
-// an input must then set that column, or RequireNodeBy returns an error. It does not default to the
-// first shop, because a row stored at the wrong shop could not be detected later.
+// RequireNodeBy selects the shop that will store the KEY=VALUE inputs as a row. If the shops share
+// one data file, one of its columns assigns rows to shops. RequireNodeBy then returns an error
+// unless a flag or an input for that column selects the shop. There is no default shop, because a
+// row stored at the wrong shop could not be detected later.
 func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if n.selectFromInputs(t, inputs) {
 		return nil
@@ -62,7 +62,8 @@ func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 		listed.Column(), shopsfile.Name), "add --node NAME; the shops are "+namesOf(shops))
 }
 
-// selectFromInputs selects the shop that the inputs identify, and reports whether it found one.
+// selectFromInputs looks for a KEY=VALUE input whose column assigns rows to shops, and selects the
+// shop that has this value. It reports whether it selected a shop.
 func (n *Flag) selectFromInputs(t *cli.Terminal, inputs []string) bool {
 	for _, s := range n.selectableShops() {
 		names := func(input string) bool {

@@ -53,7 +53,7 @@ type Data interface {
 		size int64) ([]node.Import, error)
 }
 
-// OpenData opens the node's data. The caller must call done when finished.
+// OpenData opens the node's data. The caller must call the returned function to close it.
 func (n Flag) OpenData(
 	ctx context.Context, t *cli.Terminal,
 ) (h Data, done func() error, err error) {
@@ -71,10 +71,10 @@ func (n Flag) OpenData(
 	return h, done, err
 }
 
-// ResolveTable returns the name under which the node stores a table that the user has named. A name
-// in a non-Latin script is usually stored as an ASCII identifier (see package names), but a schema
-// may also use it unchanged. ResolveTable therefore returns the identifier only if a table has that
-// identifier and no table has the name as typed.
+// ResolveTable converts a table name typed by the user to the name under which the node stores the
+// table. A name in a non-Latin script is usually stored as an ASCII identifier (see package names),
+// but may also be stored unchanged. If a table has the name as typed, that table takes precedence.
+// If neither table exists, the name is returned unchanged.
 func ResolveTable(ctx context.Context, h Data, name string) string {
 	id := names.Resolve(name)
 	if id == name {
@@ -135,7 +135,7 @@ func (r runningNode) Budget() (Budget, error) { return r.Controller, nil }
 // stoppedStore implements Data for a stopped node.
 type stoppedStore struct {
 	tables *store.Tables
-	name   string // the selected table; empty selects the node's only table
+	name   string // name of the selected table; empty means the node's only table
 	policy node.Policy
 
 	openBudget func() (Budget, error)

@@ -36,9 +36,9 @@ const (
 	startGrace = 3 * time.Second
 )
 
-// Lock prevents a second choir up from running in the directory. It returns two functions: unlock
-// releases the lock, and started signals the end of start-up, which unblocks [Folder.Await]. It is
-// safe to call started more than once.
+// Lock prevents a second `choir up` from running in the directory. It returns two functions. Call
+// `started` at the end of start-up to unblock [Folder.Await]; repeated calls are safe. Call
+// `unlock` to release the lock.
 func (f Folder) Lock(ctx context.Context) (started, unlock func(), err error) {
 	endStart, err := f.lock(ctx, startingLock)
 	if err != nil {
@@ -80,9 +80,9 @@ func (f Folder) isLocked(name string) bool {
 	return errors.Is(err, lockdir.ErrLocked)
 }
 
-// Await waits until choir up has finished starting in the directory. It returns an error if the
-// federation is not running. The caller may need only one node or coordinator; the runsSeparately
-// callback reports whether that component is running without choir up.
+// Await waits until `choir up` has finished starting in the directory. It returns an error if the
+// federation is not running. Await also succeeds if runsSeparately returns true, meaning that the
+// node or coordinator that the caller needs is running without `choir up`.
 func (f Folder) Await(ctx context.Context, stderr io.Writer, runsSeparately func() bool) error {
 	printed := false
 	for grace := startGrace; grace > 0; grace -= pollInterval {

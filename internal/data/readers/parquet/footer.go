@@ -65,8 +65,8 @@ func (r *reader) decode(at int64, into any) (length int64, err error) {
 	r.headers.Reset(rest)
 	in := &bounded{new(thrift.CompactProtocol).NewReader(r.headers), r, rest.Size(), []int32{1}}
 	if err := thrift.NewDecoder(in).Decode(into); errors.Is(err, errMemory) {
-		// The memory budget is exhausted, but the decoder has added a field path to that error.
-		// Request more than the remaining budget to get the same error without the path.
+		// The decoder has added a field path to the out-of-memory error. To return the error
+		// without that path, trigger it again by requesting more memory than remains.
 		return 0, r.take(r.memory + 1)
 	} else if err != nil {
 		return 0, grid.ErrDamaged
@@ -78,8 +78,9 @@ func (r *reader) decode(at int64, into any) (length int64, err error) {
 // maxDepth limits the nesting of Thrift structures and columns. No real writer nests this deeply.
 const maxDepth = 64
 
-// bounded is a Thrift reader that rejects lengths and nesting depths beyond the file size or memory
-// limit. Without it, the decoder would allocate whatever the file declares.
+// bounded wraps a Thrift reader and rejects input that is nested too deeply, or that declares a
+// length beyond the file size or the memory limit. Without these checks, the decoder would allocate
+// as much memory as the file declares.
 type bounded struct {
 	thriftReader
 	r       *reader

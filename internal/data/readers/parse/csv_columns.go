@@ -25,8 +25,8 @@ func normalizeCase(header []string, s *schemas.Schema) {
 	}
 }
 
-// schemaName returns the column name, ignored name or alias in the schema that equals name
-// case-insensitively, or "" if there is none.
+// schemaName returns the schema's spelling of a name, matched case-insensitively. It searches the
+// schema's columns, ignored columns and aliases, and returns "" if nothing matches.
 func schemaName(name string, s *schemas.Schema) string {
 	same := func(own string) bool { return strings.EqualFold(own, name) }
 	for i := range s.Columns {
@@ -91,10 +91,9 @@ func duplicateError(first, second string) error {
 		schemas.Quoted(first), schemas.Quoted(second))
 }
 
-// checkColumns checks whether a file's set of columns is acceptable for the schema, and returns the
-// indexes of the schema columns that the file lacks. has[k] is true if the file contains schema
-// column k. The second argument names the file's columns that are not in the schema. The header may
-// be nil.
+// checkColumns checks a file's columns against the schema, and returns the indexes of the schema
+// columns that the file lacks. has[k] is true if the file contains schema column k. `unknown` lists
+// the file's columns that are not in the schema. `header` may be nil.
 func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, config := f.schema, &f.fields.config
 	if config.scoring != nil {

@@ -24,9 +24,9 @@ type absentSets struct {
 	row  schemas.Row
 }
 
-// maxAbsentSets limits the number of distinct sets of absent columns, to bound memory use. The last
-// set contains all columns, and is used for every new combination after the limit is reached. A row
-// with that set keeps the stored value wherever its own value is missing.
+// maxAbsentSets limits the number of distinct sets of absent columns, to bound memory use. Once the
+// limit is reached, a row with a new combination of absent columns gets a fallback set that
+// contains all columns. No missing value in such a row overwrites a stored value.
 const maxAbsentSets = 1024
 
 // number returns the number that identifies the given set of absent columns. It assigns a new
@@ -59,8 +59,8 @@ func (a *absentSets) number(columns []int) uint16 {
 	return uint16(len(a.sets))
 }
 
-// without returns a stored row as it would be if it lacked the same columns as an incoming row. The
-// number argument identifies that set of columns. The result is valid until the next call.
+// without returns a stored row with some columns blanked out, namely those that an incoming row
+// lacks. `number` identifies that set of columns. The result is valid until the next call.
 func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 	if number == 0 {
 		return stored
@@ -73,7 +73,7 @@ func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 }
 
 // fill completes an incoming row that replaces a stored row. It copies the stored value of each
-// column that the incoming row lacks. The number argument identifies that set of columns.
+// column that the incoming row lacks. `number` identifies the set of those columns.
 func (a *absentSets) fill(number uint16, row, stored schemas.Row) {
 	if number == 0 {
 		return

@@ -19,9 +19,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// changedValues collects the numeric values that a file adds or replaces in a table with a key, so
-// that they can be validated. It identifies each value by its row number, counting from 1, and not
-// by its line in the file. A nil changedValues collects nothing.
+// changedValues collects the numeric values that a file adds or replaces in a table that has a key
+// column. The values are validated afterwards. Each is identified by its row number, counting from
+// 1, rather than by its line in the file. A nil changedValues collects nothing.
 type changedValues []changedColumn
 
 type changedColumn struct {
@@ -52,9 +52,8 @@ func (all changedValues) replace(n int, before, after schemas.Row) {
 	}
 }
 
-// validate returns the validation warnings about the added and replaced values. The pixel columns
-// of an image are checked only if most of them have outliers, which is also the rule when a whole
-// file is validated.
+// validate returns warnings about the values that a file adds or replaces. As in the validation of
+// a whole file, an image's pixel columns are checked only if most of them have outliers.
 func (all changedValues) validate(review *validate.Review, asIs bool) (found []validate.Warning) {
 	checkPixels := len(review.Held) > 0 || all.mostPixelsAreOutliers(review.Past)
 	for i := range all {
@@ -114,7 +113,7 @@ type timeChanges struct {
 
 	// swapped is the number of changed timestamps in which only the day and month are exchanged.
 	swapped int
-	dates   bool           // the user has set the order of day and month
+	dates   bool           // true if the user has specified the order of day and month
 	zone    *time.Location // the time zone that the user has set; may be nil
 	// readIn lists the time zones in which the stored timestamps may have been interpreted when
 	// they were imported.
@@ -130,9 +129,9 @@ func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
 	return m
 }
 
-// explainBy saves the file's date order and time zone options, and the time zones that the table
-// has used so far. With these, observe can recognise a timestamp that changed only because the user
-// corrected one of the options, and does not count it.
+// explainBy records the date order and time zone that the user has set for the file, and the time
+// zones of earlier imports. The `observe` method needs them to ignore timestamps that changed only
+// because the user corrected one of these options.
 func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
 	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
@@ -161,7 +160,8 @@ func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
 	return same, swapped
 }
 
-// observe records that incoming row n replaces a stored row.
+// observe compares the timestamp of incoming row n with that of the stored row that it replaces,
+// and counts any change.
 func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	if m.column == "" || math.IsNaN(before[m.at]) || math.IsNaN(after[m.at]) ||
 		schemas.StoredTime(before[m.at]).Equal(schemas.StoredTime(after[m.at])) {
@@ -179,10 +179,10 @@ func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	}
 }
 
-// validateKey warns that the key column may not identify rows, if the file changes the timestamp of
-// most rows that it replaces. There is no warning if the file has at least as many unchanged rows
-// as changed timestamps. Those rows show that the key works, and that the file only corrects some
-// rows. The warning's Line is a row number, which findLines later converts to a line number.
+// validateKey warns if the key column does not seem to identify rows. It warns if the file changes
+// the timestamp of most rows that it replaces, and these rows outnumber the unchanged ones. (Many
+// unchanged rows show that the key works.) The warning's Line field holds a row number, which
+// findLines later converts to a line number.
 func (u *upsert) validateKey() []validate.Warning {
 	m := &u.timeChanges
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {

@@ -28,7 +28,7 @@ const (
 	frameSchema = 'S'
 	frameValue  = 'V' // a named metadata value: its name, then its data
 	frameImport = 'I'
-	frameBlock  = 'B' // Block.Place, which rows are hidden, and the encoded rows
+	frameBlock  = 'B' // a block: its sequence number, flags for hidden rows, and the encoded rows
 	frameEnd    = 'E'
 	maxFrame    = 64 << 20
 )
@@ -131,9 +131,9 @@ func (b *Backup) writeValues(out *frameWriter) error {
 	if err := policy.LostTombstones(); err != nil {
 		return err
 	}
-	// The tombstones are read now, although the rows come from an earlier snapshot. The two are
-	// still consistent: if an erasure had finished since the snapshot was taken, the snapshot would
-	// be invalid and the backup would fail.
+	// These are the current tombstones, whereas the rows come from an earlier snapshot. The two
+	// cannot disagree, because an erasure that finished in between would invalidate the snapshot
+	// and make the backup fail.
 	if stones := policy.Tombstones(); len(stones) > 0 {
 		out.writeValue(table.TombstonesValue, stones.Encode())
 	}
@@ -238,6 +238,6 @@ type Ledger interface {
 	Inherit(exported []byte) error
 }
 
-// ledgerValue is the name under which each table's backup stores the node's privacy ledger. A value
-// with this name exists only in backups, and never in a table.
+// ledgerValue is the name of the metadata value that holds the node's privacy ledger in a backup.
+// Tables themselves never store a value with this name.
 const ledgerValue = "node/ledger"

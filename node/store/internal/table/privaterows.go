@@ -15,7 +15,8 @@ var ErrUnstableSplit = errors.New("private jobs cannot use these rows, because e
 	"depends on all other rows; either delete the import and import each split from its own file " +
 	"with --part, or add a key to the schema")
 
-// CheckStableSplit returns ErrUnstableSplit if a private job cannot use the rows.
+// CheckStableSplit returns ErrUnstableSplit if adding one row to an imported file could move other
+// rows to a different split. A private job cannot use such rows.
 func CheckStableSplit(st *engine.State) error {
 	for _, r := range st.Imports {
 		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey {
@@ -25,9 +26,9 @@ func CheckStableSplit(st *engine.State) error {
 	return nil
 }
 
-// TrainsPrivately reports whether a differentially private job trains on the rows of a block. That
-// is the case if the block's import assigns any rows to the training split. The job still skips any
-// rows of the block that are in the test split.
+// TrainsPrivately reports whether a differentially private job trains on the rows of a block. It is
+// true if the import that created the block assigns any rows to the training split. Even then, the
+// job skips the block's test rows.
 func TrainsPrivately(st *engine.State, b *engine.Block) bool {
 	return st.Import(b.ImportID).Shares.Train > 0
 }

@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// SchemaDifference describes the first difference between a node's schema (own) and the required
-// schema (want). The who argument names what requires that schema: "job" or "store".
+// SchemaDifference describes the first difference between a node's schema (`own`) and the required
+// schema (`want`). `who` is "job" or "store", depending on which of them requires that schema.
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	held := ColumnsByName(own)
 	for i := range want.Columns {
@@ -44,8 +44,8 @@ func ColumnsByName(s *schemas.Schema) map[string]*schemas.Column {
 	return columns
 }
 
-// rowDifference describes a difference between two schemas outside their columns. It returns "" if
-// there is none.
+// rowDifference compares the label, name, row unit and image shape of two schemas. It describes the
+// first difference, or returns "" if there is none.
 func rowDifference(own, want *schemas.Schema, who string) string {
 	switch {
 	case own.Label != want.Label:
@@ -63,8 +63,8 @@ func rowDifference(own, want *schemas.Schema, who string) string {
 	return ""
 }
 
-// mayBeAdded reports whether a column may be added to a schema. It must be optional, a key or an
-// owner column.
+// mayBeAdded reports whether a column may be added to a schema. Only optional columns, key columns
+// and owner columns may be added.
 func mayBeAdded(s *schemas.Schema, c *schemas.Column) bool {
 	return c.Kind == schemas.Key || c.Owner || !c.Required && s.Image == nil
 }

@@ -10,9 +10,9 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Suspend replaces the set of suspended row owners. If keep is true, rows already hidden for other
-// owners stay hidden. The change applies to new rows immediately; call Table.ApplySuspensions to
-// update the stored rows.
+// Suspend replaces the set of owners whose rows are hidden as suspended. If `keep` is true, the
+// rows of previously suspended owners also stay hidden. The change applies to new rows immediately;
+// call Table.ApplySuspensions to update the stored rows.
 func (p *Policy) Suspend(ids []string, keep bool) error {
 	owners, key := forget.Tombstones{}, p.box.NewKey()
 	for _, id := range ids {
@@ -39,8 +39,8 @@ func (t *Table) ApplySuspensions(ctx context.Context) error {
 	return t.hideOwners(ctx, HiddenSuspended, *t.policy.suspended.Load())
 }
 
-// hideOwners sets a bit of Meta.Hidden in the rows of the given owners, and clears it in all other
-// rows.
+// hideOwners hides the rows of the given owners by setting the given bit in their Meta.Hidden
+// field. It clears that bit in all other rows.
 func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombstones) error {
 	return t.Pass(ctx, func(pass *RowPass) error {
 		if len(owners) == 0 && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
@@ -51,9 +51,9 @@ func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombsto
 	})
 }
 
-// orStillSuspended extends a predicate so that it also selects the rows that are already hidden as
-// suspended, which keeps them hidden. It does so only if Policy.Suspend was last called with keep
-// set to true. Otherwise it returns the predicate unchanged.
+// orStillSuspended returns a predicate that selects the rows to hide. Normally that is the given
+// predicate. If Policy.Suspend was last called with `keep` set to true, the result also selects the
+// rows that are already hidden as suspended.
 func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	if !t.policy.keepSuspended.Load() {
 		return hidden

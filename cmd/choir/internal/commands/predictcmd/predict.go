@@ -172,8 +172,8 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	}
 	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, isRowsFile) &&
 		!c.Shared {
-		// The file may contain rows from all shops, and one shop's personal model must not be used
-		// for another shop's rows.
+		// Use the federated model. The file may contain rows from all shops, and one shop's
+		// personal model must not be used for another shop's rows.
 		c.Shared = true
 		fmt.Fprintln(t.Err, "choir: using the federated model, because the file may contain rows from "+
 			"all shops; add --node NAME to use one shop's personal model")
