@@ -229,8 +229,8 @@ func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 		return n, nil
 	}
 	// This read reached the end of the file or failed. Check that the file has not changed since
-	// the directory was listed. One check here is enough, because the end of a file is read either
-	// before or after the rest of it.
+	// the directory was listed. The end of a file is read either before or after the rest of it, so
+	// this check runs when reading starts or when it ends.
 	now, gone := f.file.Stat()
 	if gone != nil || now.Size() != f.seen[i].Size() || !now.ModTime().Equal(f.seen[i].ModTime()) ||
 		errors.Is(err, io.EOF) {
