@@ -2,14 +2,16 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// forEachTile splits the coordinates into blocks of kernel.Lanes, and calls f for each block in
-// order. It passes the block as a tile: a matrix with one row per vector and one column per
-// coordinate. f also receives the index of the first coordinate (at) and the number of columns in
-// use (lanes), which may be smaller in the last tile. f may modify the tile.
+// forEachTile splits the vectors into blocks of kernel.Lanes coordinates, and calls f for each
+// block in order. f receives:
+//
+//   - at: the index of the block's first coordinate;
+//   - lanes: the number of coordinates in the block, which may be smaller in the last block;
+//   - tile: a matrix with one row per vector and one column per coordinate, which f may modify.
 func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
-	// together is the number of tiles (blocks of coordinates from all vectors) that are filled at a
-	// time. Filling several at once allows long sequential reads from each vector, which are faster
-	// than short ones.
+	// `together` is the number of tiles (blocks of coordinates from all vectors) that are filled at
+	// a time. Filling several at once is faster, because each vector is read in longer sequential
+	// runs.
 	const together = 8
 	size, length := len(vectors)*kernel.Lanes, len(vectors[0])
 	all := make([]int32, together*size)

@@ -73,9 +73,9 @@ func validRuns(length int64, runs, values []int32) bool {
 		!slices.Contains(values, 0)
 }
 
-// If a sparse update has no vectors, as with histograms, its scalars are encoded sparsely. The
-// encoding is their count followed by a varint for each scalar, except that a run of zeros is
-// written as a single 0 followed by the run's length.
+// If a sparse update has no vectors, its list of scalars is encoded sparsely. This applies to
+// histograms, for example. The encoding starts with the number of scalars. Each non-zero scalar is
+// then written as a varint, and each run of zeros as a single 0 followed by the run's length.
 
 // maxScalars limits the number of sparse or entropy-coded scalars. It is twice the number needed
 // for the histograms of the widest allowed schema.

@@ -11,12 +11,12 @@ func Architectures() []string { return catalogue.Architectures() }
 // Named returns the built-in architecture with the given name, input shape and number of outputs. A
 // nil input or 0 outputs selects the architecture's default.
 //
-// A single output is a regression value, the logit of the positive class, or for svm the score of
-// the positive class. Otherwise there is one output per class.
+// A model with several outputs has one per class. A single output is a regression value or the
+// logit of the positive class. In the "svm" architecture, it is a score rather than a logit.
 //
-// Some architectures take ids as input. For these, the last argument gives the number of distinct
-// ids. For text, pass the number of buckets that n-grams are hashed to. For recommenders, pass the
-// numbers of users and items.
+// If the architecture takes ids as input, `ids` gives the number of distinct ids. For a text model,
+// pass the number of hash buckets for n-grams. For a recommender, pass the numbers of users and
+// items.
 func Named(name string, input []int, outputs int, ids ...int) (Spec, error) {
 	s, err := catalogue.Named(name, input, outputs, ids...)
 	return Spec(s), err

@@ -23,9 +23,9 @@ type Simulation = Lab
 //
 // Deprecated: Use Simulation.
 type Lab interface {
-	// Part determines how a node participates in a round. It returns the number of local epochs to
-	// train, or 0 for the job's setting. If absent is not empty, the node sends no update in that
-	// round and gives absent as the reason.
+	// Part determines how a node participates in a round. `epochs` is the number of local epochs to
+	// train, or 0 to use the job's setting. If `absent` is not empty, the node sends no update in
+	// that round, and reports that text as its reason.
 	Part(node, job string, round uint64) (epochs int, absent string)
 	// Take waits for a free slot and fills it with the node's training examples. The node holds the
 	// slot until it calls Return.
@@ -40,8 +40,8 @@ type Lab interface {
 	Return(p *Slot)
 }
 
-// Slot holds the examples of a node while it trains, and buffers that the next training reuses.
-// The zero value has no examples.
+// Slot is a training workspace for simulated nodes. It holds the examples of the node that is
+// training, and reusable buffers. The zero value has no examples.
 type Slot struct {
 	// X holds the training examples in row-major order, and Y their labels. Both are read-only
 	// while a node holds the slot.
@@ -74,7 +74,7 @@ type environment struct {
 	// enterStep returns an error if the node should drop out of a masked round at this step.
 	enterStep func(round uint64, step string) error
 
-	// work runs a task. Node.work calls it and documents its results.
+	// `work` runs a task. See the method Node.work for the meaning of its results.
 	work func(*Node, context.Context, *choirv1.Task, []*choirv1.RoundKey) (bool, *pollResult)
 	// startRetention starts the expiry and erasure of rows, and startBackground starts the other
 	// background work on rows. The work runs until stop is called. In a simulation, both do
@@ -82,9 +82,10 @@ type environment struct {
 	startRetention, startBackground func(n *Node, ctx context.Context) (stop func())
 	announceShutdown                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
 
-	// The following options are passed to the node's components. All of them are true for a
-	// deployed node and false for a simulated one.
-	// If durable is true, updates are stored on disk until they are acknowledged. The journal of
+	// This option and the following ones are true for a deployed node and false for a simulated
+	// one.
+	//
+	// If `durable` is true, updates are stored on disk until they are acknowledged. The journal of
 	// sent updates and the records of masked rounds are also synced to disk.
 	durable bool
 	// If keepTransfers is true, partial downloads and uploads are saved so that they can resume
@@ -96,8 +97,8 @@ type environment struct {
 	// If probeSilence is true, the node checks whether a silent coordinator is alive, and switches
 	// to another one if it is not.
 	probeSilence bool
-	// If shortenTasks is true, coordinators may omit data that the node already has from a task,
-	// and may embed a small model in it.
+	// If shortenTasks is true, coordinators may send tasks without the data that the node already
+	// has. They may also embed a small model in a task.
 	shortenTasks bool
 	// If reportCondition is true, polls include the node's live metrics, import times and disk
 	// space.

@@ -12,10 +12,10 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// nodeStates maps node indices to the state that a trainer keeps between rounds, such as personal
-// tensors and a Flower client's state, in the trainer's own encoding. Values are replaced, never
-// modified in place. When the experiment runs real nodes (fidelity: system), the nodes store this
-// state themselves.
+// nodeStates maps each node's index to the state that its trainer keeps between rounds. Examples
+// are personal tensors and a Flower client's state. The trainer defines the encoding. Values are
+// replaced, never modified in place. When the experiment runs real nodes (fidelity: system), the
+// nodes store this state themselves.
 type nodeStates map[int][]byte
 
 // stateOf returns a node's state, or nil if it has none.
@@ -75,10 +75,10 @@ func (p *trainerPool) rejectStates(why error) {
 // that state after an interruption.
 const statesMarker = "trainer-states"
 
-// checkRunDir checks that trainers can be resumed in an experiment that runs real nodes (fidelity:
-// system). For a new run, it writes a marker file, which shows that the nodes save their trainers'
-// state. If a resumed run has no marker file, that state was never saved. Training then fails if
-// the trainer turns out to keep state between rounds.
+// checkRunDir checks whether the trainers' state can be restored, in an experiment that runs real
+// nodes (fidelity: system). For a new run, it writes a marker file to show that the nodes save this
+// state. If a resumed run has no marker file, the state was never saved. The run can then continue
+// only with a stateless trainer.
 func (p *trainerPool) checkRunDir(dir *runDir) error {
 	if p == nil || dir.testbed == "" {
 		return nil

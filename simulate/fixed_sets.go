@@ -11,12 +11,12 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A masked job divides its nodes into fixed sets, and uses a node's evaluation only if all members
-// of the node's set have sent theirs. An experiment forms these sets once, at its start. This
-// matches a job in which all nodes participate in the statistics round.
+// A masked job divides its nodes into fixed sets. It uses a node's evaluation only if all members
+// of the node's set have sent theirs. An experiment forms these sets once, at its start. A real job
+// gets the same sets if all nodes participate in its statistics round.
 
 // formSets divides all nodes into fixed sets, whose masked evaluations are always summed together.
-// Its argument has an entry for each node name, which is true if the node has validation examples.
+// The argument maps each node's name to whether the node has validation examples.
 func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string, _ error) {
 	var nodes []*secagg.Announcement
 	for name, has := range validates {

@@ -9,7 +9,7 @@ import (
 )
 
 // CheckSuccession returns an error if a node cannot become the successor of another node. A
-// successor takes over the old node's record of privacy spending. The known result is true if the
+// successor takes over the old node's record of privacy spending. The first result is true if the
 // audit log already records this succession.
 func (s *State) CheckSuccession(r *audit.Succeeded) (known bool, err error) {
 	err = r.Check(s.Cluster, s.Ledger,

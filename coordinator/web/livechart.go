@@ -36,7 +36,7 @@ func metricOf(m *choirv1.ModelOverview) *choirv1.Figure {
 }
 
 // liveChart draws a chart of a model's live metric up to the present. The chart also marks the
-// model's releases and shows their validation metrics. It returns "" if the live argument has no
+// model's releases and shows their validation metrics. It returns "" if the line `live` has no
 // points. m may be nil.
 func liveChart(
 	metric string, live plot.Line, m *choirv1.ModelOverview, nowMS int64, others ...plot.Line,

@@ -60,8 +60,8 @@ func actAt(s *state.State, index uint64) string {
 	for i := first; i < min(index+2, s.Log.Size()); i++ {
 		r, err := audit.Decode(s.Log.Record(i))
 		if err != nil {
-			// A nearby record cannot be decoded. The error is reported when that record itself is
-			// displayed.
+			// One of the surrounding audit records cannot be decoded. Ignore the error here,
+			// because that record's own page reports it.
 			return ""
 		}
 		around = append(around, r)
@@ -155,8 +155,8 @@ func tableOf(v reflect.Value) (head []string, rows [][]cell) {
 }
 
 // textOf formats the value of one field in an audit record. Digests and bytes are shown in hex,
-// certificates as fingerprints, and timestamps as dates. The code result is true if the text should
-// be shown in a monospace font.
+// certificates as fingerprints, and timestamps as dates. The second result is true if the text
+// should be shown in a monospace font.
 func textOf(name string, v reflect.Value) (text string, code bool) {
 	switch x := v.Interface().(type) {
 	case [32]byte:

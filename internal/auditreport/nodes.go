@@ -19,13 +19,13 @@ type Node struct {
 	// Unprotected lists the jobs without differential privacy that invited the node. Epsilon does
 	// not cover them.
 	Unprotected []string `json:"unprotected_jobs"`
-	// Queries is the number of queries to which the node sent exact results, without differential
-	// privacy. Epsilon does not cover them. Every node is invited to a query, but a node responds
-	// only if its owner has opted in.
+	// Queries is the number of queries that the node answered exactly, without differential
+	// privacy. These answers are not counted in Epsilon. A node answers queries only if its owner
+	// has opted in.
 	Queries int `json:"query_answers"`
 
-	// Privacy loss is tracked by the day on which rows arrived, and Periods lists it for particular
-	// days. Base is the epsilon of the rows from all other days.
+	// Privacy loss is tracked separately for each day on which rows arrived. Base is the epsilon of
+	// every day that is not listed in Periods.
 	Base    float64            `json:"epsilon_of_new_rows"`
 	Periods []oversight.Period `json:"periods"`
 	// Units lists what the node's private jobs protect (their privacy units), such as a row.

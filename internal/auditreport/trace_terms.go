@@ -26,8 +26,8 @@ type Decision struct {
 	Time    time.Time `json:"time"`
 	Reason  string    `json:"reason,omitempty"`
 	Until   string    `json:"until,omitempty"` // last day on which an approval is valid
-	// Later is true if the officer made the decision after the last round in the trace. In the
-	// trace of a release, the decision must also be later than the release.
+	// Later is true if the officer made the decision after all the traced rounds. If a release is
+	// being traced, Later is true only if the decision also came after that release.
 	Later bool `json:"later,omitempty"`
 	// OtherTerms is true if the officer approved a different version of the job terms from the one
 	// that was in force in the trace's last round.
@@ -69,9 +69,10 @@ func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	return last
 }
 
-// restrictTo reduces the job's trace to the terms and officers' decisions that are relevant to the
-// given attempts. It marks a decision as Later if the decision follows both the last attempt and
-// the log record at index end. When a release is traced, end is the index of the release's record.
+// restrictTo keeps only the job terms and officers' decisions that are relevant to the given
+// attempts. It sets Decision.Later for decisions that come after both the last attempt and the
+// audit record at index `end`. When a release is traced, `end` is the index of the release's
+// record.
 func (j *JobTrace) restrictTo(attempts []attempt, end int) {
 	if len(attempts) == 0 {
 		return

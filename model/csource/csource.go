@@ -55,7 +55,7 @@ func generate(m *model.Model, prefix string) (Files, error) {
 	if err := checkTable(m.Schema); err != nil {
 		return Files{}, err
 	}
-	if _, err := m.Encode(); err != nil { // Encode validates the model
+	if _, err := m.Encode(); err != nil { // called only to validate the model
 		return Files{}, err
 	}
 	p, fields := &program{}, fieldsOf(m.Schema)

@@ -16,17 +16,18 @@ func panelWords(k int) int { return panelOutputs * (1 + (k+3)/4) }
 // PackedInt8 returns the length of the slice that PackInt8 fills for n outputs and k inputs.
 func PackedInt8(n, k int) int { return (n + panelOutputs - 1) / panelOutputs * panelWords(k) }
 
-// PackInt8 rearranges weights of n outputs × k inputs into the order in which int8 products read
-// them. The layout is the same for every implementation, so it can be stored in files.
+// PackInt8 rearranges the weights of n outputs × k inputs into the order in which int8 products
+// read them. The layout is the same for every implementation, so it can be stored in files.
 //
 // The weights are grouped into panels of 16 outputs; the last panel is padded with zeros. Each
 // 32-bit word holds the weights of four inputs for one output, with the first in its low byte. A
 // panel has one row of 16 words for every four inputs.
 //
-// Each panel starts with an extra row that holds -128·Σ weights for each output. It corrects the
-// result of instructions that require unsigned inputs, for which 128 is added to every input. The
-// lowest bit of the very first correction is set if any weight is -128, because only the simplest
-// pure Go loop multiplies that value exactly.
+// Some instructions require unsigned inputs, so 128 is added to every input. To cancel this, each
+// panel starts with an extra row that holds -128·Σ weights for each output.
+//
+// The lowest bit of packed[0] is set if any weight is -128. Such weights need the simplest pure Go
+// loop, because no other implementation multiplies them exactly.
 func PackInt8(packed []int32, weights []int8, n, k int) {
 	clear(packed[:PackedInt8(n, k)])
 	for j := range n {
@@ -73,8 +74,9 @@ type Int8Layer struct {
 	Narrow          bool      // true if the weights come from QuantiseNarrow
 }
 
-// Apply computes ProductInt8 followed by Rescale in one pass, with bit-identical results. a has one
-// row for each element of scales. If the layer is Narrow, Apply may overwrite a.
+// Apply gives exactly the same result as ProductInt8 followed by Rescale, but in one pass. The
+// input matrix `a` has one row for each element of `scales`. If l.Narrow is true, Apply may
+// overwrite that matrix.
 func (l *Int8Layer) Apply(dst Matrix, a []int8, scales []float32, act Activation) {
 	if len(scales) == 0 || l.Outputs == 0 {
 		return
@@ -110,8 +112,9 @@ func QuantiseNarrow(q []int8, x []float32) float32 {
 }
 
 // int8Product holds the arguments of one int8 matrix product. Normally the product writes integer
-// sums to dst. Some kernel implementations can also rescale the sums (see path.rescalesInt8). If
-// scales is set, they write float32 bit patterns to dst instead, clamped to [low, high].
+// sums to dst. If the `scales` field is set and the implementation supports rescaling (see
+// path.rescalesInt8), it writes rescaled float32 values instead. These are clamped to [low, high]
+// and stored as bit patterns.
 type int8Product struct {
 	dst       []int32
 	dstStride int
@@ -124,13 +127,13 @@ type int8Product struct {
 	low, high               float32
 }
 
-// A band is a group of rows that is multiplied by all panels before the next group starts. Bands
-// should be small enough for their inputs and outputs to stay in the L2 cache, but not too small,
-// because each band reads all weights again.
+// The product is computed for one group of input rows (a band) at a time. A band's inputs and
+// outputs should fit in the L2 cache. Bands should not be too small either, because each band reads
+// all the weights again.
 const (
 	bandBytes = 1 << 17
-	// bandRows is the minimum number of rows that are multiplied as one group. A group is smaller
-	// if the inputs of this many rows would exceed 4·bandBytes.
+	// bandRows is the usual minimum number of rows that are multiplied as one group. Fewer rows are
+	// used only if their inputs would otherwise take more than 4·bandBytes bytes.
 	bandRows = 64
 )
 

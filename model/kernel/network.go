@@ -65,8 +65,8 @@ func mergeExchange(rows int) func(yield func(i, j int) bool) {
 // prune drops a comparison between two rows of the same range, unless a later comparison uses
 // either row.
 func (n *Network) prune(lo, hi int) {
-	// part holds the range (0, 1 or 2) to which each row belongs. Once a comparison that involves
-	// the row is kept, the entry is set to the constant `used`.
+	// For each row, `part` holds the index (0, 1 or 2) of the range that contains the row. The
+	// entry changes to the constant `used` once a retained comparison involves the row.
 	part := make([]int, n.rows)
 	for i := range part {
 		if i >= lo {

@@ -9,9 +9,11 @@ import (
 )
 
 // DeleteImport deletes an import from the store. It also evicts some cached predictions, because
-// later feedback on them could store the deleted data again. If the deleted import is the one that
-// holds feedback, all of the table's predictions are evicted. Otherwise, only the predictions of
-// models that read customers' past items from the table are evicted.
+// later feedback on them could store the deleted data again:
+//
+//   - If the deleted import holds the feedback rows, it evicts all predictions for the table.
+//   - Otherwise, it evicts only the predictions of models that read customers' past items from the
+//     table.
 func (s *Server) DeleteImport(id string) (store.Import, error) {
 	if s.deps.Tables == nil {
 		return s.DeleteImportOf(s.deps.Store, id)

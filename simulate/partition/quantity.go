@@ -7,9 +7,10 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// QuantityDirichlet assigns random examples in amounts drawn from Dir(Alpha) (Li et al. 2022, §4.3,
-// q ~ Dir). Nodes differ only in their number of examples. The amounts are redrawn until every node
-// has the minimum number of examples, which the field Least sets.
+// QuantityDirichlet gives each node a random sample of the examples. The sample sizes follow a
+// Dirichlet distribution with concentration Alpha (Li et al. 2022, §4.3, q ~ Dir). Nodes differ
+// only in their number of examples. The sizes are redrawn until every node has the minimum number
+// (the Least field).
 type QuantityDirichlet struct {
 	Alpha float64 // concentration, above 0
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number

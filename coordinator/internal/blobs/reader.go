@@ -170,8 +170,8 @@ func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
 	return f.store.Box.OpenInPlace(leafAssociatedData(f.id, i), buf)
 }
 
-// verify reads the whole blob and checks that its content matches its id. It passes each decrypted
-// leaf (block) to the use callback, which must not retain the slice.
+// verify reads the whole blob and checks that its content matches its id. It calls `use` with each
+// decrypted block (leaf). The callback must not retain the slice.
 func (f leafFile) verify(use func(leaf []byte)) error {
 	var leaves blob.Leaves
 	buf := make([]byte, min(f.size+seal.Overhead, sealedLeafBytes))
@@ -199,8 +199,7 @@ func (f leafFile) reader(again func() (leafFile, error)) *Reader {
 }
 
 // repairingFile reads a blob's file through the store's block cache. If a read fails because the
-// file is damaged, it calls the function in its again field to obtain an intact copy, and retries
-// the read.
+// file is damaged, it calls the `again` function to obtain an intact copy, and retries the read.
 type repairingFile struct {
 	leafFile
 	again func() (leafFile, error)

@@ -36,8 +36,8 @@ func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 	return ""
 }
 
-// MissingCanaryCounts describes how many nodes withhold their canary counts, and why. It returns ""
-// if no node does.
+// MissingCanaryCounts describes how many nodes withhold the serving metrics that are needed to
+// assess a canary, and why. It returns "" if no node does.
 func MissingCanaryCounts(nodes []Node) string {
 	withheld, _ := countWithholding(nodes, func(string) bool { return true })
 	return withheld.String()

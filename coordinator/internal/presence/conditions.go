@@ -27,12 +27,12 @@ const (
 	conditionPageBytes = 1 << 20
 	// This is the maximum number of nodes whose health reports one request may ask for.
 	conditionPageNodes = 2048
-	// firstConditionTimeout is how long a node may keep polling after it has reconnected without
-	// sending a health report. After that, its stored report is cleared.
+	// firstConditionTimeout is how long a node has to send a health report after it reconnects. If
+	// the node is still polling without a report after that time, its stored report is cleared.
 	firstConditionTimeout = 4 * MaxPoll
-	// A node's stored health report is ignored if the node has kept calling for maxUnconfirmedAge
-	// without sending or confirming the report. This happens when the node has switched to a
-	// coordinator that runs an older version of choir.
+	// maxUnconfirmedAge is how long an active node may go without sending or confirming its health
+	// report. After that, the stored report is ignored. This happens when the node has switched to
+	// a coordinator that runs an older version of choir.
 	maxUnconfirmedAge = time.Hour
 )
 
@@ -93,10 +93,12 @@ func (h conditionRef) isNewer(than conditionRef) bool {
 // NoteCondition records the health report (Condition) in a node's poll. Call it before NoteReport.
 // Both methods ignore a poll that the node has cancelled.
 //
-// A poll may contain no health report. A node does not resend a report on the same connection, and
-// sends none before it has received its first reply. After a node reconnects or changes its version
-// of choir, it must send a report within firstConditionTimeout. Otherwise the node is assumed to
-// have been downgraded, and its stored report is cleared.
+// Not every poll has a health report. A node sends none until it has received its first reply, and
+// does not repeat a report on the same connection.
+//
+// After a node reconnects or changes its version of choir, it must send a report within
+// firstConditionTimeout. Otherwise its stored report is cleared, because the node has presumably
+// been downgraded.
 func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.PollRequest) {
 	var reported Condition
 	if req.Condition != nil {
@@ -171,9 +173,8 @@ func (p *Tracker) Conditions(
 	return all
 }
 
-// cachedConditions returns the latest health report of each node that is available locally. The
-// second result lists the nodes for which another coordinator has a newer report, keyed by that
-// coordinator's name.
+// cachedConditions returns this coordinator's latest copy of each node's health report. The second
+// result maps the names of other coordinators to the nodes for which they have a newer report.
 func (p *Tracker) cachedConditions(
 	s *state.State, fleet Statuses,
 ) (all map[string]Condition, lacking map[string][]string) {

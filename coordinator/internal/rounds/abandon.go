@@ -55,8 +55,8 @@ func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
 	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], ""), cause
 }
 
-// uncountedError abandons an attempt without counting it towards the job's max_attempts. Its flags
-// give the cause, and are documented in choirv1.AbandonRound.
+// uncountedError abandons an attempt without counting it towards the job's max_attempts. Its
+// boolean fields give the cause; see the fields with the same names in choirv1.AbandonRound.
 type uncountedError struct {
 	*abandonError
 	waits, skip, wrapped bool

@@ -19,11 +19,11 @@ func (rs *Rounds) ProposeAsLeader(ctx context.Context, cmd *choirv1.Command) err
 	return rs.Proposer.ProposeAsLeader(ctx, cmd)
 }
 
-// Measure attaches the current time and the job's traffic so far to a command that starts or ends a
-// round or a job's work.
+// Measure attaches the current time and the job's network traffic so far to a Raft command. It does
+// this for commands that start or end a round or a job's work.
 //
-// The traffic includes the byte counts of the other coordinators. These are normally refreshed
-// while the next round is planned. If there may be no next round, Measure fetches them itself.
+// The traffic includes the other coordinators' byte counts. These counts are normally fetched while
+// the next round is planned. Measure fetches them itself if this may be the last round.
 func (rs *Rounds) Measure(ctx context.Context, cmd *choirv1.Command) {
 	s, job := rs.Replica.State(), tally.JobOf(cmd)
 	if job == "" || rs.meter.Of(job) == nil || s.Jobs[job] == nil {
@@ -131,7 +131,8 @@ type stragglerTracker struct {
 	node   string // one of the stragglers
 	nodes  int    // number of stragglers
 	missed bool   // missed is true if the stragglers have not responded.
-	// since is the time from the start of the step until only the stragglers remained.
+	// `since` is how long the step had been running when all nodes except the stragglers had
+	// responded.
 	since time.Duration
 }
 
@@ -148,8 +149,9 @@ func (l *stragglerTracker) note(open time.Duration, arrived, awaited []string) {
 	}
 }
 
-// straggler describes the last nodes that the leader waited for in the step, and for how long. It
-// returns nil if the leader did not have to wait, or if all responses arrived together.
+// straggler reports which nodes the leader waited for last in a step of a round, and how long it
+// waited for them. It returns nil if the leader did not have to wait, or if all responses arrived
+// together.
 func (l *stragglerTracker) straggler(took time.Duration) *choirv1.Straggler {
 	if l.nodes == 0 || l.nodes > 1 && !l.missed && (l.nodes == l.asked || l.since == 0) {
 		return nil

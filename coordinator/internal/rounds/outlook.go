@@ -29,9 +29,9 @@ type Outlook struct {
 	// WithoutSet lists the nodes that cannot join a fixed set until an operator runs choir job
 	// regroup. It omits the nodes in Excluded.
 	WithoutSet []string
-	// Exposed lists the nodes that cannot join a fixed set even after choir job regroup. The other
-	// nodes have sent unmasked reports, and subtracting those from the set's sum would reveal the
-	// listed nodes' values.
+	// Exposed lists the nodes that cannot safely join a fixed set, even after `choir job regroup`.
+	// The other members of the set have already sent their values unmasked. Subtracting those
+	// values from the set's sum would reveal the values of the listed nodes.
 	Exposed []string
 
 	// Available is the number of nodes that can participate in the next round, and Needed is the
@@ -95,11 +95,11 @@ func (rs *Rounds) excluded(
 const minMissedRounds, maxMissedRounds = 2, 3
 
 // failing returns the nodes that were invited to the job's last few training rounds but sent no
-// update, with their reasons. These nodes have not reported that they cannot participate, so they
-// keep being invited.
+// update, with their reasons. Such nodes keep being invited, because they have not reported that
+// they cannot participate.
 //
-// A job with a goal closes a round without waiting for all invited nodes, so missing a round is
-// normal there. In such a job, a node is listed only if it has declined the task.
+// If the job sets a goal (a number of updates), its rounds do not wait for all invited nodes, so
+// missing a round is normal. For such a job, only nodes that have declined their task are listed.
 func (rs *Rounds) failing(
 	ctx context.Context, s *state.State, j *state.Job,
 ) map[string]*reasons.Reason {
@@ -122,8 +122,8 @@ func (rs *Rounds) failing(
 	if len(nodes) == 0 {
 		return nil
 	}
-	// Look up the nodes' reasons for declining both the last closed round and the current attempt.
-	// Coordinators keep only each node's latest reason, which may belong to either.
+	// Coordinators keep only a node's latest reason for declining a task. That task may belong to
+	// the last closed round or to the current attempt, so look up both.
 	declined := rs.presence.Declined(ctx, s, attempt.Of(last[0].Key(j.Name)))
 	maps.Copy(declined, rs.presence.Declined(ctx, s, attempt.Of(j.Current().Key(j.Name))))
 	failing, waitsForAll := map[string]*reasons.Reason{}, j.MustSpec().Goal == 0

@@ -7,12 +7,12 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// roundUnderflow returns the fraction of a training round's summed update that quantisation rounded
+// roundUnderflow returns the fraction of a training round's summed update that quantisation reduced
 // to zero, in parts per million. The leader commits it as CloseRound.erased_ppm.
 //
-// The result is 0 unless the job rounds to the nearest integer, because only that method loses
-// small changes. Stochastic rounding preserves them on average, and unweighted sums such as tree
-// histograms are not rounded.
+// The result is 0 unless the job quantises by rounding to the nearest integer, because only that
+// method loses small changes. Stochastic rounding preserves them on average. Unweighted sums, such
+// as tree histograms, are not rounded at all.
 func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	tally := family.Of(p.Network.Family()).Tally(family.RoundInRun(r.Number, p.Began), p.Recount)
 	if !protocol.UpdateCodec.In(r.Protocol) || p.Stochastic || p.Adaptive || tally != nil {
@@ -21,14 +21,14 @@ func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	return underflowPPM(sum)
 }
 
-// underflowPPM returns the fraction of a sum's coordinates that are zero, in parts per million, if
-// the cause is a quantisation grid that is too coarse. Otherwise it returns 0. It reads only the
-// sum, so it also works with secure aggregation and with older nodes.
+// underflowPPM detects a quantisation grid that is too coarse for a sum of updates. In that case,
+// it returns the fraction of the sum's coordinates that are zero, in parts per million. Otherwise
+// it returns 0. It reads only the sum, so it also works with secure aggregation and with older
+// nodes.
 //
-// Zeros alone are not evidence, because most rows of an embedding table are never updated. But on a
-// fine enough grid, the non-zero coordinates span many grid steps. The grid counts as too coarse if
-// most coordinates are zero and at least a quarter of the rest are tiny. A coordinate is tiny if
-// one node of average weight could have produced it with at most two steps.
+// The grid is too coarse if most coordinates are zero and at least a quarter of the others are
+// tiny. "Tiny" means at most two grid steps times the nodes' average weight. Zeros alone would
+// prove nothing, because most rows of an embedding table are never updated.
 func underflowPPM(sum *fedavg.Sum) uint32 {
 	if len(sum.Vectors) == 0 || sum.Count == 0 {
 		return 0

@@ -155,11 +155,15 @@ func readText(dir string, take func(runes []rune) error) error {
 }
 
 // ShakespeareRoles reads the same file as TinyShakespeare, partitioned by speaking role as in LEAF
-// (Caldas et al. 2018). A speech starts with a line that ends with a colon, at the start of the
-// file or after an empty line. Each role's speeches are joined with newlines, and roles are ordered
-// by first appearance. The first 90 % of a role's characters are for training and the rest for
-// testing, in windows as in TinyShakespeare. roles lists the roles that have at least one training
-// window, and owners holds each training example's index in roles.
+// (Caldas et al. 2018).
+//
+// The text consists of speeches separated by empty lines. The first line of a speech names the role
+// and ends with a colon. Each role's speeches are joined with newlines. The first 90 % of a role's
+// text is for training and the rest for testing. Both parts are cut into windows, as in
+// TinyShakespeare.
+//
+// `roles` lists the roles that have at least one training example, in order of first appearance.
+// For each training example, `owners` holds the index of its role in that list.
 func ShakespeareRoles(
 	dir string, window int,
 ) (train, test datasets.Set, owners []int32, roles []string, err error) {

@@ -2,35 +2,36 @@ package validate
 
 import "math"
 
-// Pending counts the stored numbers that a warning refers to, so that the warning can be cleared
-// once they are corrected. It contains no row values.
+// Pending counts the stored values that a validation warning has flagged, so that the warning can
+// be cleared once they are corrected. It holds only counts, not the values themselves.
 type Pending struct {
 	// Rows is the count of flagged numbers. It is 0 if the warning is not about numbers.
-	Rows   int  `json:"rows"`
-	Small  bool `json:"small,omitempty"`  // the numbers are too small or missing, not too large
+	Rows int `json:"rows"`
+	// true if the flagged values are too small or missing; false if too large
+	Small  bool `json:"small,omitempty"`
 	Mended int  `json:"mended,omitempty"` // number of flagged values that have been corrected
 }
 
-// Corrects reports whether replacing a value (before) with a new one (after) undoes the flagged
-// jump in scale. The value must change by a factor of at least eight, which is more than price
-// changes or refunds cause.
+// Corrects reports whether replacing the value `before` with `after` corrects a flagged error of
+// scale, such as a wrong unit. The value must change by a factor of at least eight, so that price
+// changes and refunds do not count as corrections.
 func (p Pending) Corrects(before, after float64) bool {
 	const factor = 8
 	before, after = math.Abs(before), math.Abs(after)
 	if p.Small {
 		before, after = after, before
 	}
-	// The comparison is negated so that it is also true for NaN. Replacing a number that is too
-	// large with a missing value therefore counts as a correction, as does filling in a missing
-	// one.
+	// The comparison is negated so that it is also true for NaN (a missing value). Two more changes
+	// therefore count as corrections: clearing a value that was too large, and filling in a value
+	// that was missing.
 	return p.Rows > 0 && before > 0 && !(factor*after > before)
 }
 
-// Ended reports whether at least 90% of the flagged numbers have been corrected. The rest may have
-// been correct all along, such as a large order among amounts in cents.
+// Ended reports whether at least 90% of the flagged values have been corrected. It does not require
+// all of them, because some may have been correct from the start, such as a genuinely large order.
 func (p Pending) Ended() bool { return p.Rows > 0 && 10*p.Mended >= 9*p.Rows }
 
-// withRows sets the count of numbers that the warning refers to, and returns w.
+// withRows records how many values the warning has flagged, and returns w.
 func (w *Warning) withRows(rows int) *Warning {
 	w.Pending.Rows = rows
 	return w

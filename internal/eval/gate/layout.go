@@ -8,27 +8,28 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// A node sends the sums in a Distance as integers, in the scalars field of its update. That field
-// starts with the node's review (its loss statistics; see package review). The distances follow,
-// split into digits in the same way. They are therefore masked together with the review, and are
-// sent only in rounds that have a review. A node with an older version of choir sends no scalars,
-// which is treated as zero rows and zero error. docs/internals/wire.md describes the format.
+// A node sends the sums of each Distance as integers, in the `scalars` field of its update. That
+// field starts with the node's review (its loss statistics), and the distances follow. Both are
+// split into digits in the same way, and are masked together. Distances are sent only in rounds
+// that have a review.
+//
+// Older nodes send no scalars, which is treated as zero rows and zero error. docs/internals/wire.md
+// describes the format.
 
 const (
 	digits = 4
 	base   = review.MaxDigit + 1
-	// fractionBits is the number of bits after the binary point in an encoded sum. The largest sum
-	// needs another 34 bits before the point.
+	// fractionBits is the number of fractional bits in the fixed-point encoding of a sum. The
+	// integer part needs up to 34 more bits.
 	fractionBits = 50
 )
 
-// Layout describes how the Distance sums of an evaluation round are arranged in the list of
-// integers (scalars) that a node sends. It assumes that the round lists the models to evaluate (its
-// candidates) in a fixed order, in which each full model is followed by its other variants. The
-// zero value describes a round that measures no distances.
+// Layout describes how a node arranges its Distance sums in the list of integers that it sends in
+// an evaluation round. The round must list the evaluated models so that each full model is followed
+// by its variants. The zero value describes a round that measures no distances.
 type Layout struct {
 	Models   int // number of full models
-	Variants int // variants per full model, including the full model; at least 2
+	Variants int // number of variants per model, counting the full model; at least 2
 	Outputs  int
 }
 
@@ -104,9 +105,9 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 	return nil
 }
 
-// Read decodes the sum of the integers that the nodes sent, which must have passed Check. For each
-// evaluated model, it returns the distance from the full model's predictions, in millionths (see
-// Distance.Millionths). The distance is 0 for the full models themselves. It is also 0 if fewer
+// Read decodes the sum of the integers that the nodes sent. The sum must have passed Check. For
+// each evaluated variant, Read returns how far its predictions are from the full model's, in
+// millionths (see Distance.Millionths). The result is 0 for a full model. It is also 0 if fewer
 // than minNodes nodes contributed rows, because such a sum could reveal individual nodes' values.
 func (l Layout) Read(scalars []int64, minNodes int64) []uint32 {
 	all := make([]uint32, l.Candidates())

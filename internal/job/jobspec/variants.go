@@ -54,9 +54,9 @@ func SpecifiesStudent(spec *choirv1.JobSpec) bool {
 // quantised themselves. This is true of imported tree ensembles, which have no weight matrices.
 func studentOnly(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
 
-// DistilsOnPublic reports whether a job's student is trained on the job's public rows. This is the
-// case if the coordinators cannot generate synthetic rows. It is also the case in a job with 0
-// rounds, whose public rows have no other purpose.
+// DistilsOnPublic reports whether a job's student is trained on the public data supplied with the
+// job. That data is used if the coordinators cannot generate synthetic rows. It is also used if the
+// job has no training rounds, because it then has no other purpose.
 func DistilsOnPublic(spec *choirv1.JobSpec) bool {
 	return len(spec.Public) > 0 && Publishes(spec) && !DisablesStudent(spec) &&
 		(spec.Rounds == 0 || !SynthesisesRows(spec))
@@ -81,12 +81,12 @@ func SamplesFeatures(spec *choirv1.JobSpec) bool {
 		})
 }
 
-// Student returns the architecture of a job's student, or nil for the default, a perceptron with
-// one hidden layer. For a model that reads ids, texts or images, the default is the same network at
-// half the width; see Imported for the exceptions.
+// Student returns the architecture of a job's student. A nil result means the default, a perceptron
+// with one hidden layer. If the full model reads ids, texts or images, the student is normally the
+// same network at half the width; see Job.Imported for the exceptions.
 //
-// If the full model may recommend items that a user has already bought, so may the student. The
-// quality gate then compares both on the same examples.
+// The student inherits the full model's setting for recommending items that a user has already
+// bought. This lets the quality gate compare both models on the same examples.
 func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	s, err := j.student(spec)
 	if s != nil && err == nil && len(s.Layers) > 0 {
@@ -126,8 +126,8 @@ func IsPlain(s *schemas.Schema) bool {
 	return ids < 0 && s.Image == nil
 }
 
-// studentFor builds the network specification of a student. It calls choose to select the
-// architecture, and passes it the schema as the student reads it (see studentView).
+// studentFor builds the network specification of a student. The `choose` callback selects the
+// architecture, given the student's input schema (see studentView).
 func (j Job) studentFor(
 	spec *choirv1.JobSpec, choose func(*schemas.Schema) model.Architecture,
 ) (_ *model.Spec, err error) {
@@ -140,8 +140,9 @@ func (j Job) studentFor(
 
 func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.Spec, err error) {
 	if a.Layers != nil && a.Loss == "" || j.Network.HasWindow() {
-		// The student uses the full model's loss if it lists layers but no loss. It also does so if
-		// the full model predicts an interval, even if the student sets its own loss.
+		// Use the full model's loss function in two cases: the student defines layers but no loss,
+		// or the full model predicts an interval. In the second case, the student's own loss is
+		// ignored.
 		a.Loss = j.Network.Spec().Loss
 	}
 	if err := a.CheckColumns(j.Schema); err != nil {

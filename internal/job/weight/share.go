@@ -11,19 +11,19 @@ import (
 // warns that secure aggregation hides little.
 const DominantShare = 0.75
 
-// UnknownPPM is recorded as a node's fraction of a masked sum when that fraction is unknown,
-// because the node published no bound on its number of rows. The value is in millionths, and
-// represents the worst case of 100%.
+// UnknownPPM is recorded if a node's share of a masked sum is unknown. This happens if the node has
+// published no bound on its number of rows. The value is the worst case, 100%, in parts per
+// million.
 const UnknownPPM = 1_000_000
 
 // Sum holds the aggregation weights of one node and of the other members of its secure aggregation
-// group. It is used to estimate how much of the masked sum can come from that node, before it is
-// known which members drop out.
+// group. It is used to estimate that node's share of the masked sum in advance, without knowing
+// which members will drop out.
 type Sum struct {
 	Own   uint64   // the node's weight
 	Peers []uint64 // weights of the other nodes that may be in the sum
-	// Honest is the minimum number of other honest nodes in the sum. It is the number of members
-	// needed to unmask the sum, minus the node itself and minus the assumed number of colluders.
+	// Honest is the minimum number of other honest nodes in the sum. It equals the group's
+	// unmasking threshold, minus 1 for the node itself, minus the assumed number of colluders.
 	Honest int
 }
 

@@ -18,7 +18,7 @@ const (
 	Current   = "current"   // the node has the release that is assigned to it
 	Behind    = "behind"    // the node has not downloaded its assigned release yet
 	Blocked   = "blocked"   // the node cannot install its assigned release, or rejects it
-	Withdrawn = "withdrawn" // the node has a newer release that was deleted or lost in a restore
+	Withdrawn = "withdrawn" // the node's release has been deleted, or was lost in a restore
 	Unused    = "unused"    // the node has no prediction server, or is limited to other models
 	Unknown   = "unknown"   // the node has not reported its state
 )
@@ -160,9 +160,8 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	}
 	t.reasons[k.reason] = true
 	if k.state == Unknown || k.state == Unused {
-		// A canary assigns different releases to different nodes. Ignore the assigned release for
-		// nodes that have not reported or do not serve the model, so that it does not split their
-		// group.
+		// These nodes have not reported or do not serve the model. Ignore the release assigned to
+		// them, so that they stay in one group even if a canary assigns them different releases.
 		k.due = 0
 	}
 	g := t.groups[k]

@@ -121,9 +121,9 @@ func (s Suite) Require(t testing.TB) {
 	}
 }
 
-// Size returns the main size parameter, such as the number of rows, of a test that does more work
-// when the suite is enabled. It returns CHOIR_TEST_SIZE if that is set. Otherwise it returns the
-// second argument if the suite is enabled, and the first argument if not.
+// Size returns the size of a test's workload, such as its number of rows. The result is
+// CHOIR_TEST_SIZE if that variable is set. Otherwise it is the argument `enabled` or `disabled`,
+// depending on whether the suite is enabled.
 func (s Suite) Size(disabled, enabled int) int {
 	if s.Enabled() {
 		return Size(enabled)

@@ -90,8 +90,8 @@ func (a Architecture) spec(d *Dataset) (model.Spec, error) {
 		spec.Loss = loss
 	}
 	if a.Name == "recommend-lstm" && err == nil {
-		// This architecture's default loss is for targets with several labels. Here each example
-		// has a single next product as its label, so use softmax instead.
+		// This architecture's default loss function is for multi-label targets. Here each example
+		// has only one label (the next product), so use softmax instead.
 		spec.Loss = "softmax"
 	}
 	return spec, err

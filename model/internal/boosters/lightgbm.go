@@ -75,17 +75,20 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 
 // Limits that keep memory use proportional to the file size.
 const (
-	// maxMembers limits the total number of categories in all splits. A category takes only one bit
-	// in the file, but can expand to four tree nodes, and a forest holds at most 2^24 nodes. The
-	// total is also limited to baseMembers plus one category per two bytes of the file. Models with
-	// LightGBM's default settings stay within that ratio, because their splits have at most 32
-	// categories.
+	// maxMembers limits the total number of categories in all splits. A limit is needed because a
+	// category takes only one bit in the file but can expand to four tree nodes. A forest holds at
+	// most 2^24 nodes.
+	//
+	// A second limit depends on the file size: baseMembers plus one category per two bytes.
+	// LightGBM's default settings stay within it, because they allow at most 32 categories per
+	// split.
 	maxMembers = 1 << 22
-	// number of categories that the splits may always hold, however small the file is
+	// baseMembers is the total number of categories allowed in the splits of even the smallest
+	// file.
 	baseMembers = 1 << 18
 
 	maxKeys      = 64 // maximum number of keys in the file's header or in one tree
-	minTreeBytes = 64 // a file may have at most about one tree per this many bytes
+	minTreeBytes = 64 // limits the number of trees to about the file size divided by this
 )
 
 func members(trees []section) (n int64) {
@@ -148,10 +151,10 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 	if err != nil {
 		return err
 	}
-	// The file has one list of category names for each pandas categorical feature. It does not
-	// record which feature a list belongs to, but the lists are in the same order as the features.
-	// unordered holds the indices of the unordered categorical features. The file's feature_infos
-	// line describes these with a list of codes rather than a [min:max] range.
+	// The file has one list of category names for each pandas categorical feature. The lists are in
+	// feature order, but do not name their features. To help match them, collect the indices of the
+	// unordered categorical features. In the file's feature_infos line, such a feature has a list
+	// of category numbers instead of a [min:max] range.
 	var unordered []int
 	for at, text := range ranges {
 		if text != "none" && text[0] != '[' {
@@ -164,8 +167,8 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 		for _, v := range list {
 			categories = append(categories, fmt.Sprint(v))
 		}
-		// A boolean column reaches the trees as 0 or 1. These are also the pandas codes of false
-		// and true, so the column needs no encoder.
+		// The trees receive a boolean column as 0 or 1. pandas numbers the categories false and
+		// true in the same way, so the column needs no conversion.
 		booleans := slices.Equal(categories, []string{"false", "true"})
 		fits := func(feature int) bool {
 			if bound[feature].Boolean {
@@ -174,11 +177,11 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			found := bound[feature].Match(categories)
 			return slices.ContainsFunc(found, func(at int) bool { return at >= 0 })
 		}
-		// Find the feature that this category list belongs to. The file marks unordered categorical
-		// features, but ordered ones look like numeric features. Any feature may also match the
-		// list by coincidence. The next unordered feature is therefore preferred if two conditions
-		// hold: it matches the list, and there are enough unordered features left for all remaining
-		// lists.
+		// Find the feature that this category list belongs to. Taking the first feature that
+		// matches the list is unreliable, because a match can be a coincidence. Prefer the next
+		// feature that the file marks as unordered categorical, if it matches and enough such
+		// features are left for the remaining lists. Otherwise consider all features, because
+		// ordered categorical features look numeric in the file.
 		next, _ := slices.BinarySearch(unordered, at)
 		if len(unordered)-next >= len(lists)-i && fits(unordered[next]) {
 			at = unordered[next]
@@ -208,7 +211,7 @@ const (
 )
 
 // lgbTree holds a LightGBM tree as parallel arrays, indexed by split or by leaf. A negative child
-// index refers to the leaf ^child.
+// index refers to a leaf: -1 is leaf 0, -2 is leaf 1, and so on.
 type lgbTree struct {
 	features, thresholds, decisionTypes, left, right, leaves []float64
 	setEnds, setBits                                         []float64
@@ -283,11 +286,12 @@ func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
 // float32Threshold converts a float64 threshold to the float32 threshold that splits the input
 // values in the same way.
 //
-// Only one input value could fall on either side: the float32 nearest to the threshold. Its side
-// depends on the precision of the training data. If the data was float32, the exact value of that
-// input is compared with the threshold. This case is recognised by a threshold that lies just above
-// the midpoint of two float32 values. Otherwise, the input is converted to its shortest decimal
-// representation before the comparison.
+// The only ambiguous input is the float32 value nearest to the threshold. Which branch it takes
+// depends on the precision of the training data:
+//
+//   - A threshold just above the midpoint of two float32 values indicates float32 data. The input's
+//     exact value is then compared with the threshold.
+//   - Otherwise, the input's shortest decimal representation is compared with the threshold.
 func float32Threshold(threshold float64) float32 {
 	const spareBits = 22 // a midpoint of two float32 values usually has this many trailing zero bits
 	threshold = min(max(threshold, -math.MaxFloat32), math.MaxFloat32)

@@ -80,8 +80,8 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 		pads = make([]int64, 4)
 		for i, length := range x.shape[1:3] {
 			total := (length-1)/spec.Stride*spec.Stride + spec.Kernel - length
-			// The computed padding is negative. At these values onnxruntime shifts the windows, so
-			// ONNX runtimes disagree on the result.
+			// Reject padding that is this far below zero. onnxruntime shifts the kernel windows in
+			// this case, so its result differs from that of other ONNX runtimes.
 			if total < -2 || total < -1 && c.Op != "Conv" {
 				return spec, unsupported("%s padding with a stride much larger than the kernel (ONNX "+
 					"runtimes disagree on the result)", mode)
@@ -148,10 +148,12 @@ var errSharedBias = errors.New("the exporter gave this convolution the bias of a
 	"the graph differs from the PyTorch model (a bug in onnxscript 0.5.6); export the model with " +
 	"optimize=False or dynamo=False")
 
-// convBias returns a convolution's bias, and detects a bug in onnxscript. When onnxscript folds a
-// BatchNorm into a convolution, it may name the bias after the convolution's input. If two
-// convolutions share that input, one bias overwrites the other, and convBias returns errSharedBias.
-// A bias of zeros is accepted, because in an untrained model both biases are zero.
+// convBias returns a convolution's bias. It returns errSharedBias if the bias was corrupted by a
+// bug in onnxscript.
+//
+// When onnxscript folds a BatchNorm into a convolution, it may name the bias after the
+// convolution's input. If two convolutions share that input, one bias overwrites the other. A bias
+// of zeros is accepted anyway, because in an untrained model both biases are zero.
 func (c *call) convBias(filters int) ([]float32, error) {
 	if len(c.Inputs) == 3 && c.Inputs[2] == c.Inputs[0]+"_bias" {
 		if zero, err := c.isZero(c.args[2]); zero || err != nil {

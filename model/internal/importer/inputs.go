@@ -62,8 +62,8 @@ func (b *builder) bindInputs() error {
 	return nil
 }
 
-// widthAt returns the number of values that a graph input reads from a row. The at argument is the
-// index in the row where the input starts.
+// widthAt returns the number of values that a graph input reads from a row, if the input starts at
+// index `at`.
 func (b *builder) widthAt(at int, in onnxfile.Value) int {
 	if len(in.Shape) > 0 && !slices.Contains(in.Shape[1:], onnxfile.DynamicDim) {
 		room := maxIndices
@@ -128,9 +128,9 @@ func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 	return 0, nil
 }
 
-// shapeOf checks the shape that the graph declares for an input, without the batch axis. The width
-// argument is the number of values that the row supplies for this input. shapeOf returns the shape
-// in the row's memory order, or nil if the declared shape does not fit these values.
+// shapeOf checks that an input's declared shape fits the values that a row supplies. `declared` is
+// the shape without the batch axis, and `width` is the number of values. The result is the shape in
+// the row's memory order, or nil if the declared shape does not fit.
 func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst bool) {
 	fits := func(shape ...int) bool {
 		return size(shape) == width && slices.EqualFunc(declared, shape, func(want, have int) bool {

@@ -10,9 +10,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// conv is a 2D convolution with square kernels: out = act(windows·W + b). Its weights have the
-// shape kernel columns × kernel rows × channels per group × filters. Columns come first because
-// windows are laid out that way in memory. The filters of a group read only that group's channels.
+// conv is a 2D convolution with square kernels: out = act(windows·W + b). The weights have the
+// shape (kernel columns, kernel rows, channels per group, filters). Columns come first to match the
+// memory layout of the input windows. Each group of filters reads only its own input channels.
 type conv struct {
 	height, width, channels int // input shape
 	rows, columns, filters  int // output shape
@@ -130,10 +130,10 @@ func (c *conv) input(group int) patchGrid {
 		c.perRow}
 }
 
-// productRepeats returns how the convolution of n images is split into matrix products: there are
-// images × lines products, and each covers the given number of output positions. Normally there is
-// one product per output row of each image. A 1×1 kernel with stride 1 needs only one product for
-// the whole batch.
+// productRepeats describes how the convolution of n images is split into matrix products. The
+// number of products is `images` × `lines`, and each computes `positions` output positions.
+// Normally there is one product per output row of each image. A 1×1 kernel with stride 1 needs only
+// one product for the whole batch.
 func (c *conv) productRepeats(n int) (images, lines, positions int) {
 	if c.kernel == 1 && c.stride == 1 {
 		return 1, 1, n * c.rows * c.columns
@@ -211,8 +211,8 @@ func (c *conv) backward(p *pass) {
 		clear(wide)
 	}
 	in, out := c.height*c.width*c.channels, c.rows*c.columns*c.filters
-	// This buffer sums the transposed weight gradients of the images whose output gradient is
-	// mostly zero.
+	// This buffer accumulates the transposed weight gradient from backwardSparse, which handles the
+	// images whose output gradient is mostly zero.
 	var sparse []float32
 	for i := range p.n {
 		dout := p.dout[i*out:][:out]
@@ -244,8 +244,9 @@ func (c *conv) backward(p *pass) {
 	}
 }
 
-// backwardSparse runs the backward pass for an image whose output gradient is mostly zero, as it is
-// when max pooling follows. It adds the transposed weight gradient to grad.
+// backwardSparse runs the backward pass for an image whose output gradient is mostly zero. Such
+// gradients occur when the next layer is max pooling. It adds the transposed weight gradient to
+// grad.
 func (c *conv) backwardSparse(p *pass, image int, grad, transposed, work []float32) {
 	v, scratch := c.input(0), p.work[c.denseWork()+c.weights():]
 	dout := matrix(p.dout[image*c.rows*c.columns*c.filters:], c.filters)
@@ -325,8 +326,9 @@ func (c *conv) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	return c.convolve(g, v)
 }
 
-// convolve adds the Conv node to the graph. It transposes the weights from filters × kernel columns
-// × rows × channels to ONNX's filters × channels × rows × columns.
+// convolve adds an ONNX Conv node to the graph. It transposes the weights from the shape (filters,
+// kernel columns, kernel rows, channels) to ONNX's (filters, channels, kernel rows, kernel
+// columns).
 func (c *conv) convolve(g *onnx.Graph, v onnx.Value) onnx.Value {
 	weights := g.AddWeight(g.LayerWeights[0].Transposed(0, 3, 2, 1))
 	y := g.Op("Conv", []string{g.ToChannelsFirst(v), weights, g.AddWeight(g.LayerWeights[1])},

@@ -29,7 +29,7 @@ func tile(dst, v []float32) {
 	}
 }
 
-// tileWeights repeats the weights of each kernel position along one row of dst.
+// tileWeights fills one row of dst for each kernel position, by repeating that position's weights.
 func (d *depthwise) tileWeights(dst, w []float32, rows int) {
 	for i := range rows {
 		tile(dst[i*d.row():][:d.row()], w[i*d.channels:][:d.channels])
@@ -95,8 +95,8 @@ func (d *depthwise) convolveFrom(p *pass, i, x int) int {
 	return t.Windows
 }
 
-// gather returns n values of x, stepping through the pixels by the layer's stride. If the stride is
-// 1, it returns a slice of x. Otherwise it copies the values to the spare buffer.
+// gather returns n values from x, taking all channels of every stride-th pixel. If the stride is 1,
+// it returns a slice of x. Otherwise it copies the values into the buffer `spare`.
 func (d *depthwise) gather(spare, x []float32, n int) []float32 {
 	if d.stride == 1 {
 		return x[:n]

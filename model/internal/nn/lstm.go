@@ -2,14 +2,14 @@ package nn
 
 import "choir.example/model/kernel"
 
-// lstmCell is the LSTM cell with a forget gate (Gers, Schmidhuber and Cummins 2000). Its
-// pre-activation sums, in ONNX's order, are the input gate i, the output gate o, the forget gate f
-// and the candidate g:
+// lstmCell is the LSTM cell with a forget gate (Gers, Schmidhuber and Cummins 2000). It computes
+// the input gate i, the output gate o, the forget gate f and the candidate g, and stores them in
+// that order, as ONNX does. With c' as the previous cell state, the new cell state c and the output
+// h are:
 //
 //	c = f·c' + i·g, h = o·tanh(c)
 //
-// c' is the cell state of the previous time step. The cell saves c and tanh(c) for the backward
-// pass.
+// The cell saves c and tanh(c) for the backward pass.
 var lstmCell = cell{sums: 4, inputGates: 4, saved: 2, forgetGate: 2, forward: lstmForward,
 	backward: lstmBackward}
 

@@ -15,9 +15,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// minDerivedBytes is the size from which the node computes a job's initial model itself instead of
-// downloading it. For a smaller model that is not worthwhile, because computing it needs an extra
-// request for the column statistics.
+// minDerivedBytes is the minimum size of an initial model that the node computes itself. Smaller
+// models are downloaded, because computing a model needs an extra request for the column
+// statistics.
 const minDerivedBytes = 32 << 10
 
 // derive tries to avoid a download by computing a model in the same way as the coordinator did. It

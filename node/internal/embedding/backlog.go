@@ -66,8 +66,8 @@ func Want(
 	})
 }
 
-// needed returns the text columns for which schema requires vectors, each with its encoder. It
-// omits columns whose texts the table does not store. The own argument is the table's schema.
+// needed returns the text columns for which `schema` requires vectors, each with its encoder. It
+// omits columns whose texts are not stored, according to the table's schema (own).
 func needed(own, schema *schemas.Schema) []vectorcache.Encoding {
 	return slices.DeleteFunc(vectorcache.Encodings(schema),
 		func(e vectorcache.Encoding) bool { return !hasTexts(own, e) })
@@ -86,8 +86,8 @@ func IsWanted(table *store.Store, schema *schemas.Schema) bool {
 		func(e vectorcache.Encoding) bool { return !slices.ContainsFunc(cached, e.Same) })
 }
 
-// SmallBacklog is the number of rows without text vectors that a task encodes regardless of its
-// timeout. If more rows than this remain, the task may give up instead.
+// SmallBacklog is the largest number of unencoded rows that a task always finishes encoding, even
+// if it exceeds its timeout. If more rows remain, the task may give up.
 const SmallBacklog = 2048
 
 // Remaining returns the number of rows that are still to be encoded for a schema.
@@ -105,9 +105,9 @@ func Remaining(table *store.Store, schema *schemas.Schema) (rows int) {
 var ErrBacklogTooLong = errors.New("too many texts remain to be encoded; encoding would not " +
 	"finish before the timeout")
 
-// Finish computes all text vectors that a schema needs and that a table has not cached yet. It
-// gives up with ErrBacklogTooLong if it estimates that this will take longer than timeout, unless
-// at most SmallBacklog rows are left. The vectors computed until then stay cached.
+// Finish computes the text vectors that a schema needs and that the table has not cached yet. It
+// returns ErrBacklogTooLong if it expects to exceed the timeout and more than SmallBacklog rows are
+// left. The vectors that it has already computed stay cached.
 func (w *Worker) Finish(
 	ctx context.Context, table *store.Store, schema *schemas.Schema, timeout time.Duration,
 ) error {
@@ -152,8 +152,8 @@ func (w *Worker) await(ctx context.Context, digest string) error {
 	return err
 }
 
-// encodeTable encodes all blocks that have unencoded texts. After each block it calls next with the
-// block's number of training and validation rows.
+// encodeTable encodes all blocks that have unencoded texts. After each block, it calls the callback
+// with the number of training and validation rows in that block.
 func (w *Worker) encodeTable(
 	ctx context.Context, table *store.Store, e vectorcache.Encoding, next func(rows int) error,
 ) error {

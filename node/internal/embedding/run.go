@@ -79,9 +79,8 @@ func progress(table *store.Store, e vectorcache.Encoding) vectorcache.Progress {
 type Status struct {
 	Table   string    `json:"table"`
 	Encoded []Encoded `json:"encoded,omitempty"`
-	// HashedRows is the number of rows that store only hashes instead of texts in the columns
-	// HashedColumns. They were imported before the table started to store those texts, so they
-	// cannot be encoded.
+	// HashedRows is the number of rows that cannot be encoded, because they were imported when the
+	// table stored only hashes of their texts. HashedColumns names the affected columns.
 	HashedRows    int      `json:"hashed_rows,omitempty"`
 	HashedColumns []string `json:"hashed_columns,omitempty"`
 }

@@ -10,13 +10,14 @@ import (
 	"choir.example/node/store"
 )
 
-// ErrNoKey is returned if a private job has a window but the table has no key column.
+// ErrNoKey is returned if a private job reads only recent days (a window), but the table has no key
+// column.
 var ErrNoKey = errors.New("a job with a window requires a key column, so that a row imported " +
 	"twice does not get a second privacy budget; set key: true on a column of the table and import " +
 	"the rows again")
 
-// dayFilter selects the rows whose keys first reached the node within a private job's window of
-// days.
+// dayFilter selects the rows that arrived on the days that a private job reads (its window). A
+// row's arrival day is the day on which the node first saw its value of the key column.
 type dayFilter struct {
 	place protect.DayIndex
 	keys  *schemas.Keys
@@ -28,8 +29,9 @@ type dayFilter struct {
 	counted bool
 }
 
-// rowsIn returns the rows within a private job's window. Rows that were imported before the table
-// had a key are skipped silently, because an error would reveal that they exist.
+// rowsIn returns the rows that arrived on the days that a private job reads. Rows that were
+// imported before the table had a key column are skipped silently, because an error would reveal
+// that they exist.
 func (r *Reader) rowsIn(place protect.DayIndex, user string) (*rows, error) {
 	d := &dayFilter{place: place, keys: schemas.NewKeys(r.snapshot.Schema()), user: -1}
 	if d.keys == nil {
@@ -59,13 +61,13 @@ func (d *dayFilter) contains(row schemas.Row, m *store.Meta) bool {
 	return keyed
 }
 
-// split rewrites the user id in a row so that each user has a different id on each day. Each
-// user-day is then counted, sampled and clipped separately, and no item history spans several days.
-// The privacy guarantee per day needs this: if a user's gradient were clipped across days, removing
-// one day could change it by twice the clipping norm.
+// split rewrites the user id in a row, so that the same user counts as a different user on each
+// day. Sampling, gradient clipping and item histories then never span several days. The per-day
+// privacy guarantee needs this. If a user's gradient covered several days, removing one day could
+// change the clipped gradient by twice the clipping norm.
 //
-// Ids are integers below 2^51. The new value stores the id in the mantissa and the day in the
-// exponent, so different (id, day) pairs never collide. Models do not read this column.
+// The new id is a float64 with the old id (an integer below 2^51) in its mantissa and the day in
+// its exponent. Different (id, day) pairs therefore never collide. Models do not read this column.
 func (d *dayFilter) split(row schemas.Row, m *store.Meta) {
 	if d.user >= 0 {
 		row[d.user] = math.Ldexp(0x1.8p52+row[d.user], d.place(time.Unix(m.FirstSeen, 0)))

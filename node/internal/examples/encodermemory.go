@@ -5,9 +5,9 @@ import (
 	"choir.example/node/internal/refusal"
 )
 
-// ReserveEncoder charges an encoder's working memory to the budget like a served model, or returns
-// an error if it does not fit. The weights are memory-mapped and are not charged. Reserving 0 bytes
-// frees the reservation.
+// ReserveEncoder reserves a text encoder's working memory in the node's memory budget, or returns
+// an error if the budget is too small. The encoder's weights do not count, because they are
+// memory-mapped. Reserving 0 bytes frees the reservation.
 func (p *Pool) ReserveEncoder(digest string, bytes int64) error {
 	// Encoders are tracked in the same map as served models. Model names contain no spaces, so this
 	// key cannot collide with one.

@@ -52,8 +52,8 @@ func (e *enrolment) updateToken(ctx context.Context, name string) error {
 			"coordinators")
 		return nil
 	}
-	// The node must enrol again. An unusable token is only logged, because the node can still serve
-	// predictions.
+	// The node must enrol again. If the join token is unusable, log a warning instead of failing,
+	// because the node can still serve predictions.
 	if err := e.token.Check(e.deps.Now()); err != nil {
 		e.deps.Log.Warn("this node needs a new token", "error", identity.ClockError(err, e.deps.Now()))
 		return nil

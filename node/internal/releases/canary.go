@@ -32,12 +32,15 @@ func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 	return out
 }
 
-// Servings returns the statistics on prediction requests that may be sent to the coordinators.
+// Servings returns statistics on prediction requests, in a form that is safe to send to the
+// coordinators.
 //
-// If the node has rejected a release for performing worse on its rows, disclosing that would reveal
-// information about those rows. The node therefore reports that it serves the rejected release and
-// has received no requests. It also reports no requests if it is not allowed to send metrics,
-// because these statistics are not protected by noise.
+// If the node has rejected a release for performing worse on its rows, the node claims to serve
+// that release and to have received no requests. Admitting the rejection would reveal information
+// about the rows.
+//
+// A node that is not allowed to send metrics also reports no requests, because these statistics are
+// not protected by noise.
 func (f *Follower) Servings() []inference.Serving {
 	all := f.Server.Servings()
 	for i, s := range all {

@@ -29,7 +29,7 @@ import (
 const awaitCheckInterval = 2 * time.Second
 
 // awaitError reports that a release cannot be installed yet because its text encoders are not
-// available. The installation is retried once the changed callback returns true. Until then, the
+// available. The installation is retried once the `changed` function returns true. Until then, the
 // node does not request the release from the coordinators again.
 type awaitError struct {
 	error
@@ -117,12 +117,12 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		reasons.SelfTestFailed))
 }
 
-// keepEncoders tells the encoder cache to keep the text encoders that release m needs. If alone is
-// true, the encoders of the model's earlier releases are no longer kept. Otherwise the cache keeps
-// both.
+// keepEncoders tells the encoder cache to keep the text encoders that release m needs. If `alone`
+// is false, the cache also keeps the encoders of the model's earlier releases.
 //
-// Callers pass false if privacy-protected rows determine whether the old or the new release is
-// served. Neither memory usage nor a later download can then reveal which release the node chose.
+// Callers pass false if the choice between the old and the new release depends on protected rows.
+// Keeping both releases' encoders prevents memory usage or a later download from revealing that
+// choice.
 func (f *Follower) keepEncoders(m *model.Model, alone bool) {
 	k, digests := f.Trainer.Encoders, encodercache.Digests(m.Schema)
 	if k == nil {
@@ -147,10 +147,10 @@ func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	return err
 }
 
-// pruneEncoders tells the encoder cache which text encoders are no longer needed. An encoder that
-// was requested for a new release is no longer needed for that purpose once the release is
-// installed or permanently rejected. An encoder that was kept for a model is no longer needed if
-// the node does not serve the model or has no release of it.
+// pruneEncoders tells the encoder cache which text encoders are no longer needed. It withdraws:
+//
+//   - the requests for new releases that have been installed or permanently rejected;
+//   - the requests for models that the node does not serve or has no release of.
 func (f *Follower) pruneEncoders() {
 	k := f.Trainer.Encoders
 	if k == nil {

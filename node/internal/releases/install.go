@@ -113,8 +113,8 @@ func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 }
 
 // fetchRelease returns the model file of a variant, downloading it if necessary. It reserves the
-// given number of bytes of memory until the caller calls done. The reservation can block training
-// tasks, so fetchRelease gives it up while the file is being downloaded to disk.
+// given amount of memory until the caller calls the returned function (done). The reservation is
+// suspended while the file is downloaded to disk, because it could block training tasks.
 func (f *Follower) fetchRelease(
 	ctx context.Context, rel *audit.Released, v *audit.Variant, bytes int64,
 ) (body []byte, done func(), err error) {
@@ -198,8 +198,8 @@ type candidate struct {
 	variant  string // name of the downloaded variant; empty if the file is from refusedPath
 	basis    acceptance.Basis
 	rollback bool
-	// kept is true if the node rejected this release earlier and is now evaluating it again. The
-	// file is then already on disk, at refusedPath.
+	// `kept` is true if the node rejected this release earlier and is now evaluating it again. The
+	// model file is then already on disk, at the path that refusedPath returns.
 	kept bool
 }
 
@@ -233,8 +233,9 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	} else if err != nil {
 		return err
 	}
-	// Write the file before evaluating the model on the node's rows. If it were written only after
-	// passing the evaluation, a disk-full error would reveal that result to the coordinators.
+	// Write the file before evaluating the model on the node's rows. If only accepted models were
+	// written, a disk-full error would tell the coordinators that the model had passed the
+	// evaluation.
 	id, path := blob.ID(body), f.savedPath(m.Name, m.Variant)
 	staged := f.refusedPath(m.Name)
 	if !c.kept {
@@ -244,10 +245,11 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 			return err
 		}
 		defer os.Remove(staged)
-		// A node with protected rows reports the version recorded here instead of the one that it
-		// serves. Record it only for a new download, not when a rejected release is evaluated
-		// again. A later version may have been recorded since, and going back to an earlier one
-		// would reveal the rejection.
+		// Record this version as verified. A node with protected rows reports that version instead
+		// of the one that it serves.
+		//
+		// This is skipped when a rejected release is evaluated again. The node may have reported a
+		// later version since then, and going back to this one would reveal the rejection.
 		f.offers.markVerified(ref)
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
@@ -286,10 +288,12 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	return nil
 }
 
-// verify returns an error if a model fails its self-test. Unless the release is a rollback, it also
-// returns an error if the model predicts a different label column than the one in use, or performs
-// worse. The self-test and the comparison each allocate a predictor. To limit peak memory, verify
-// frees unused memory before each of them.
+// verify returns an error if a new model fails its self-test. Unless the release is a rollback,
+// verify also compares the model with the one being served. The new model must predict the same
+// label column and must not perform worse.
+//
+// The self-test and the comparison each allocate a predictor, so verify frees unused memory before
+// each to limit peak usage.
 func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	collect := func() { f.pool().Budget().Collect(s.Served) }
 	collect()

@@ -87,10 +87,9 @@ func attemptFile(k *choirv1.RoundKey) string {
 // privatePrefix is the prefix of a private job's saved state.
 const privatePrefix = "private "
 
-// runPrefix starts the label that ties saved strategy state to one run of a recurring job. In the
-// file, the label comes after the prefix from guard.statePrefix. The node must not reuse state from
-// another run, because the coordinators reset their part of the strategy state for each planned
-// run.
+// runPrefix starts the label that ties saved strategy state to one run of a recurring job. The node
+// must not reuse state from another run, because the coordinators reset their own strategy state
+// for each planned run. See statePrefixOf for the label's position in the file.
 const runPrefix = "run "
 
 // statePrefixOf returns the prefix of a job's saved state.
@@ -142,12 +141,14 @@ func (c *StrategyState) BeginTask() {
 	c.stale = c.erasing
 }
 
-// DropAll destroys the strategy state of all jobs before rows are erased. Strategies then start
-// from zero. Tasks that start before resume is called save no state.
+// DropAll destroys the jobs' strategy state before rows are erased. Strategies then start from
+// zero. A task saves no state if it starts before the returned function (resume) is called.
 //
-// The state and cached updates of private jobs are kept. They are noised, and dropping them would
-// reveal whether the erased customer had rows. Personal tensors (see personalFile) are also kept,
-// because they are part of a model.
+// DropAll keeps:
+//
+//   - the state and cached updates of private jobs. These contain noise, and dropping them would
+//     reveal whether the erased customer had rows.
+//   - the tensors of personal models (see personalFile).
 func (c *StrategyState) DropAll() (resume func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -47,9 +47,8 @@ func (w *Trainer) encodeTexts(
 	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, timeout); {
 	case errors.Is(err, embedding.ErrBacklogTooLong):
 		return backlogError(s.spec, embedding.Remaining(table, s.Schema))
-	// The encoded texts could not be saved, but the rows are protected, so the node must not
-	// decline. The round can continue, because texts without a saved vector are encoded as they are
-	// read.
+	// The text vectors could not be saved. A node with protected rows must not decline the task for
+	// that reason. It continues the round, and encodes those texts as it reads them.
 	case errors.Is(err, embedding.ErrNotSaved) && hidden:
 		return nil
 	default:
@@ -119,9 +118,9 @@ func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew e
 	return &public
 }
 
-// checkOwners applies to non-private jobs that use a text encoder. It returns an error unless the
-// round's training rows belong to at least minOwners different row owners. The round already reads
-// at least minOwners rows, but that is not enough, because several rows may have the same owner.
+// checkOwners returns an error if the round's training rows belong to fewer than minOwners
+// different owners (customers). It applies only to non-private jobs that use a text encoder.
+// Counting rows would not be enough, because several rows may have the same owner.
 func (w *Trainer) checkOwners(s *ParsedJob) error {
 	if !vectors.NeedsEncoder(s.Schema) {
 		return nil

@@ -45,21 +45,22 @@ type Witness struct {
 	Now    func() time.Time
 	Roots  func() seal.Lineage
 	Roster func() (r audit.Roster, ok bool)
-	// ProveHead requests a log head and its consistency proofs from one coordinator after another,
-	// until the take callback accepts a reply by returning nil. The reply is nil if a coordinator
-	// does not implement the call.
+	// ProveHead requests a log head and its consistency proofs. It asks one coordinator after
+	// another, until the `take` callback accepts a reply by returning nil. The callback receives a
+	// nil reply if a coordinator does not support the request.
 	ProveHead func(ctx context.Context, req *choirv1.ProveHeadRequest,
 		take func(*choirv1.ProveHeadReply) error) error
 
 	// IsRevoked reports whether the coordinators have revoked the node. Only Verify calls it.
 	IsRevoked func() bool
-	// Distrust, if not nil, is called by Verify with each record whose proof is valid. It returns
-	// an error if the node cannot safely accept the record because some of the node's own files are
-	// damaged.
+	// Distrust is an optional callback. Verify calls it for each audit record that has a valid
+	// proof. It returns an error if damage to the node's own files makes the record unsafe to
+	// accept.
 	Distrust func(audit.Record) *refusal.Error
 
 	file sealedfile.Mirrored
-	// lost is set by Open if the node had saved log heads but neither copy is intact; see Loss.
+	// `lost` is the error that Open found if the file of log heads and its spare copy are both
+	// damaged or missing; see Witness.Loss.
 	lost error
 	// kept holds the stored log heads, or nil if the node has none yet. The value is replaced as a
 	// whole and never modified in place.
@@ -110,9 +111,9 @@ func Read(dir string) (audit.KeptHeads, error) {
 	return kept, nil
 }
 
-// Loss returns an error if the node has lost its stored audit log heads, and nil otherwise. The
-// lost heads may have been evidence of a fork. Without them, the node would also accept a head from
-// any history. The node therefore accepts no tasks or releases until its owner intervenes.
+// Loss returns an error if the node has lost its stored audit log heads, and nil otherwise. After
+// such a loss, the node accepts no tasks or releases until its owner intervenes. The lost heads may
+// have been evidence of a fork, and without them the node cannot detect a rewritten log.
 func (w *Witness) Loss() *refusal.Error {
 	if w.lost == nil {
 		return nil
@@ -150,9 +151,9 @@ func (w *Witness) Fork() string {
 // Admit returns nil if a log head is signed by a majority of the coordinators and is consistent
 // with the heads that the node has seen before.
 //
-// Old coordinators provide no consistency proofs, so Admit may accept a head without one unless
-// requireProof is set. Set it if the head comes with a type of record that was introduced in
-// protocol version 3. Coordinators that write such records always support consistency proofs.
+// Old coordinators provide no consistency proofs, so Admit may accept a head without a proof. To
+// forbid this, set requireProof. Callers should set it when they verify a record type from protocol
+// version 3, because coordinators that write such records always support proofs.
 func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) error {
 	offered, err := w.verify(h)
 	if err != nil {
@@ -166,9 +167,9 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) er
 		}
 		req := &choirv1.ProveHeadRequest{Sizes: []uint64{v.Newest.Head.Size, h.Size},
 			Restore: v.restore()}
-		// verdict is set if the head proves to belong to a different history. Asking another
-		// coordinator cannot change that result, so the callback stores the error here and returns
-		// nil.
+		// `verdict` holds the error if the log head conflicts with the node's stored heads. Asking
+		// another coordinator would not change that result, so the callback returns nil to prevent
+		// a retry.
 		var verdict error
 		err := w.proveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply == nil {
@@ -202,12 +203,12 @@ func (w *Witness) Notify(head []byte) {
 // refreshInterval, unless the federation has just been restored from a backup.
 func (w *Witness) Run(ctx context.Context) {
 	var (
-		// settled is the last head from a poll reply that the stored head has caught up with.
-		// Announcing it again causes no request.
+		// `settled` is the latest announced log head that the node has already caught up with. If a
+		// poll reply announces this head again, no request is needed.
 		settled audit.Head
 		asked   time.Time
-		// restore is the sequence number of the federation's last restore from a backup, as of the
-		// last request.
+		// `restore` identifies the federation's most recent restore from a backup, as known when
+		// the node last requested a log head.
 		restore uint64
 	)
 	for {
@@ -240,9 +241,9 @@ func (w *Witness) refresh(ctx context.Context) error {
 		if !v.isEmpty() {
 			req.Sizes = []uint64{v.Newest.Head.Size}
 		}
-		// verdict is the result of checking the last reply. A coordinator whose log is merely
-		// behind has not failed, so the callback returns nil in that case and the error is kept
-		// here.
+		// `verdict` is the result of checking the last reply. It is kept separately because the
+		// callback returns nil if the coordinator's log is merely behind, which should not count as
+		// a failed call.
 		var verdict error
 		err := w.ProveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply != nil {

@@ -122,8 +122,8 @@ func Open(dir string) (*Federation, error) {
 	f.RootCertificate = f.Roots.Present()
 	got := seal.Fingerprint(f.RootCertificate.Raw)
 	if _, ok := f.Roots.Find(strings.ToLower(f.Root)); ok {
-		// If Save was interrupted, context.yaml may still name an earlier root certificate than
-		// root.crt does. Use the current one.
+		// If Save was interrupted, root.crt may have a newer root certificate than the one that
+		// context.yaml names. Use the newer certificate.
 		f.Root = got
 	}
 	if !strings.EqualFold(got, f.Root) {

@@ -12,9 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// withDefaultCodec returns the job's specification with the default compression of updates, the
-// adaptive codec, turned on. ok is false if that default does not apply to the job or conflicts
-// with another setting.
+// withDefaultCodec returns the job's specification with the adaptive codec enabled. That codec is
+// the default way to compress updates. ok is false if this default does not apply to the job or
+// conflicts with another setting.
 func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	named := s.file.Protocol
 	if !s.codecMayBeDefault || s.setsCompression() || named > 0 && !protocol.UpdateCodec.In(named) {
@@ -31,17 +31,16 @@ func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 
 func (s *source) setsCompression() bool { return s.file.SetsCompression() }
 
-// protectRunningStats changes the settings so that compression does not coarsely quantise an
-// external model's running statistics, such as the means and variances of batch normalisation. It
-// reports whether that is possible.
+// protectRunningStats changes the settings so that compression keeps an external model's running
+// statistics precise. Examples are the means and variances of batch normalisation. It returns false
+// if no settings can ensure that.
 func (s *source) protectRunningStats(coded *fedavg.Settings) bool {
 	if s.external != nil {
 		return coded.FitTo(s.external) == nil && (len(coded.Running) == 0 || !coded.Privacy.Protects())
 	}
-	// The job has no external model file, which would show which parameters are running statistics.
-	// That matters only if the job starts from a release of an external model. In that case, the
-	// release's settings must already use the codec, or the running statistics must already be
-	// listed.
+	// Without an external model file, it is unknown which parameters are running statistics. This
+	// matters only if the job starts from a release of an external model. The codec is then allowed
+	// only if that release used it too, or if the settings already list the running statistics.
 	return s.start == nil || !s.start.Architecture.IsExternal() || job.HasCodec(s.start) ||
 		len(coded.Running) > 0
 }
@@ -54,8 +53,8 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 		return err
 	}
 	why, err := s.outdatedReason(ctx, to, protocol.UpdateCodec)
-	// If the job uses the default training settings, negotiateProtocol runs later and prints the
-	// same reason. Avoid printing it twice.
+	// If the job uses the default training settings, negotiateProtocol will later print the same
+	// explanation of what is outdated. Do not print it twice.
 	reportedLater := why != "" && s.file.HasDefaultSettings()
 	if why == "" && err == nil && settings.Privacy.Protects() {
 		why, err = unsupportedReason(ctx, to, protocol.PrivateCodec, s.file.Protocol,
@@ -72,8 +71,8 @@ func (s *Submission) negotiateCodec(ctx context.Context, to Federation, stderr i
 	return err
 }
 
-// keepCodec is called when a job file updates an existing job (present). It keeps that job's choice
-// of whether to compress updates with the adaptive codec, unless the file sets compression.
+// keepCodec is called when a job file updates an existing job, whose specification is `present`.
+// Unless the file sets compression, the adaptive codec stays enabled or disabled as before.
 func (s *Submission) keepCodec(present *choirv1.JobSpec) error {
 	settings, err := jobspec.Settings(present)
 	if err != nil || s.setsCompression() {

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// lazyDecoder decodes a file for a table whose earlier files were in windows-1252 or GBK. It passes
-// ASCII through unchanged, since ASCII is the same in these encodings and in UTF-8, and chooses the
-// encoding when it reaches the first non-ASCII line.
+// lazyDecoder converts a file to UTF-8, and chooses the source encoding only when it reaches the
+// first non-ASCII line. It is used if the table's earlier files were in windows-1252 or GBK. ASCII
+// text passes through unchanged, because it is the same in all these encodings.
 type lazyDecoder struct {
 	in     *bufio.Reader
 	usual  string
@@ -61,12 +61,13 @@ func (t *lazyDecoder) nextLines() []byte {
 	return next.lines
 }
 
-// likelyEncoding chooses the encoding for a file's non-ASCII lines. It returns the encoding of the
-// table's earlier files (the last argument), unless the lines clearly use a different one.
+// likelyEncoding chooses the character encoding for a file's non-ASCII lines. `usual` is the
+// encoding of the table's earlier files, and is returned unless the lines clearly use a different
+// one.
 func likelyEncoding(lines []byte, usual string) string {
-	// Some short GBK words, such as 女装, happen to be valid UTF-8, but they decode to rare
-	// characters. The lines therefore count as UTF-8 only if they contain a common non-ASCII
-	// character.
+	// Some short words in the GBK encoding, such as 女装, happen to be valid UTF-8. Read as UTF-8,
+	// they turn into rare characters. Valid UTF-8 is therefore convincing only if it contains a
+	// common non-ASCII character.
 	common := func(r rune) bool { return r >= utf8.RuneSelf && r < 0x100 || r >= 0x800 }
 	if len(lines) == 0 || contradicts(lines, usual) ||
 		utf8.Valid(lines) && bytes.ContainsFunc(lines, common) {

@@ -29,8 +29,8 @@ type Table struct {
 	quotes    *bareQuotes
 	csv       *csv.Reader
 	head      []byte // the first complete lines, starting with the header
-	// numbers is used to check that each unnamed column contains only row numbers. It holds the
-	// next number expected in each column, which is 0 before the first row.
+	// `numbers` holds the next row number expected in each unnamed column, or 0 before the first
+	// row. It is used to check that these columns contain only row numbers.
 	numbers []int
 	indexes []int      // columns whose names identify them as row numbers
 	typed   *typedRows // nil for CSV
@@ -157,7 +157,8 @@ func records(text []byte, comma rune) iter.Seq[[]string] {
 	}
 }
 
-// LookAhead calls see for the first rows, possibly including the header, without consuming them.
+// LookAhead calls the callback for each of the first rows, without consuming them. The header may
+// be among these rows.
 func (t *Table) LookAhead(see func(row []string)) {
 	if t.typed != nil {
 		var padded typedRow
@@ -219,10 +220,12 @@ func (t *Table) Next() (line int, fields []string, err error) {
 	return t.Line, fields, nil
 }
 
-// end takes the error that stopped the reading of rows, usually io.EOF, and normally returns it
-// unchanged. At the end of the file, the first row may turn out to hold the totals of the other
-// rows. That row has already been delivered and cannot be skipped, so end then returns an error
-// that rejects the whole file.
+// end handles the error that stopped the reading of rows, usually io.EOF. It normally returns that
+// error unchanged.
+//
+// At the end of the file, the first row may turn out to be the total of the other rows. The caller
+// has already received that row, so it is too late to skip it. In that case, the method returns an
+// error that rejects the whole file.
 func (t *Table) end(err error) error {
 	if t.totals == nil || !errors.Is(err, io.EOF) {
 		return err

@@ -14,8 +14,8 @@ import (
 // and saved again, and the name that pandas uses for it in Parquet.
 var indexName = regexp.MustCompile(`^(?:Unnamed: 0(?:\.\d+)?|\.\.\.1|__index_level_\d+__)$`)
 
-// findIndexes clears the header names of row number columns, so that they are ignored, unless the
-// schema lists them.
+// findIndexes finds the columns that hold row numbers, and clears their header names so that they
+// are ignored. It leaves a column unchanged if the schema lists it.
 func (t *Table) findIndexes(s *schemas.Schema) {
 	for i, name := range t.Header {
 		if indexName.MatchString(name) &&
@@ -37,9 +37,9 @@ func (t *Table) findIndexes(s *schemas.Schema) {
 	}
 }
 
-// hasRowNames reports whether every data line starts with a row number for which the header has no
-// field. R's write.table writes such files. An unquoted decimal comma also gives a line one extra
-// field, so the numbers are accepted only if they are quoted or count up from 1.
+// hasRowNames reports whether every data line starts with an extra field that holds a row number
+// and has no header. R's write.table writes such files. An extra field can also come from an
+// unquoted decimal comma, so the row numbers must be quoted or count up from 1.
 func hasRowNames(text []byte, comma rune) bool {
 	const looked = 5 * maxAbove
 	width, rows, counted, filled := 0, -1, true, false

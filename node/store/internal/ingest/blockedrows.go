@@ -14,13 +14,12 @@ import (
 )
 
 // blockedRows holds the rows of a file that are not imported because their owner was erased. The
-// table may still contain copies of these rows from before it had an owner column, which the
-// erasure could not find. A blocked row is never stored, so it cannot fill in the owner of its
-// copy. The import destroys the copy instead.
+// table may still contain copies of these rows that were imported before it had an owner column.
+// The erasure could not find those copies, so the current import destroys them.
 //
-// Only a stored row without a row owner can be a copy. A stored row with a key is a copy if a
-// blocked row has the same key. A stored row without a key is a copy if it has the values of a
-// blocked row and belongs to one of these imports:
+// Only a stored row without an owner can be a copy. If the row has a key, it is a copy if a blocked
+// row has the same key. If it has no key, it must have the same values as a blocked row and belong
+// to:
 //
 //   - an import of the same file, or
 //   - an import that overlaps the file and has no owners at all.
@@ -29,16 +28,16 @@ import (
 type blockedRows struct {
 	tx   *table.Tx
 	keys map[keyindex.Key]bool
-	// rows holds the blocked rows in a temporary import, which is never committed. rows.to is nil
-	// until the first row is blocked.
+	// `rows` holds the blocked rows in a temporary import, which is never committed. Its appender
+	// (rows.to) is nil until the first row is blocked.
 	rows stagedRows
 
-	// The compare method sets these fields:
+	// The `compare` method sets these fields:
 	//
-	//   - stored holds the blocked rows that equal a stored row.
-	//   - blocks holds the blocks that may contain copies of those rows.
-	//   - kinds holds the sets of columns that possible copies lack, in the format of
-	//     missingIdentifiers.
+	//   - stored: the blocked rows that equal a row in the table.
+	//   - blocks: the table blocks that may contain copies of those rows.
+	//   - kinds: each combination of key and owner columns that a possible copy lacks (see
+	//     missingIdentifiers).
 	stored bitset
 	blocks []*engine.Block
 	kinds  map[string]bool
@@ -65,13 +64,13 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	return b.rows.add(row, engine.Held)
 }
 
-// compare finds the blocked rows that may have a copy among the stored rows without a key. The
-// admitted argument holds the file's other rows, which will be imported. The old argument is the
-// earlier import of the same file content, or nil. The transaction must hold the edit lock.
+// compare finds the blocked rows that may have a stored copy without a key. `admitted` holds the
+// file's other rows, which will be imported. `old` is the earlier import of the same file content,
+// or nil. The transaction must hold the edit lock.
 //
-// compare must run before the admitted rows are merged into the table, because it needs the whole
-// file to detect an overlap with an earlier import. It matches the admitted rows first, so that a
-// blocked row is never matched with an equal row of an anonymous customer.
+// Call compare before the admitted rows are merged into the table, because it needs the whole file
+// to detect an overlap with an earlier import. It pairs the admitted rows with stored rows first.
+// This prevents an anonymous customer's row from being mistaken for a copy of a blocked row.
 func (b *blockedRows) compare(
 	ctx context.Context, admitted *stagedRows, old *engine.ImportRecord, absent []string,
 ) error {
@@ -99,8 +98,9 @@ func (b *blockedRows) compare(
 			return m.Hidden&table.HiddenErased == 0
 		},
 		skips: func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
-		// Accept the matches with an import only if they are unlikely to be coincidental. The
-		// criteria are the same as for filling in missing keys and owners.
+		// Rows of the file may equal rows of an earlier import. Accept these matches only if they
+		// are unlikely to be coincidental. The same test is used when an import fills in missing
+		// keys and owners.
 		trusts: func(v overlap.Verdict) bool {
 			return sameFile || v.Overlaps ||
 				v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
@@ -119,10 +119,9 @@ func (b *blockedRows) compare(
 	return err
 }
 
-// findKinds examines the stored rows that have neither a key nor an owner, and so can be identified
-// only by their values. It records each combination of key and owner columns that those rows lack
-// in b.kinds. It returns the ids of the imports that have at least one row with all owner columns
-// filled in.
+// findKinds scans the stored rows that have neither a key nor an owner. It notes which key and
+// owner columns each such row lacks, and adds each combination to b.kinds. It returns the ids of
+// the imports in which at least one row has all its owner columns filled in.
 func (b *blockedRows) findKinds(
 	ctx context.Context, blocks []*engine.Block,
 ) (map[string]bool, error) {
@@ -144,9 +143,9 @@ func (b *blockedRows) findKinds(
 	})
 }
 
-// unidentified returns a function that classifies rows. For a row that lacks an owner and has no
-// key, the function returns the list of missing columns (see missingIdentifiers). For any other
-// row, it returns "".
+// unidentified returns a function that detects rows with neither an owner nor a key. For such a
+// row, the function returns the names of the missing columns (see missingIdentifiers). For any
+// other row, it returns "".
 func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	owners, lacks, keyed := forget.OwnersOf(schema), missingIdentifiers(schema), schema.Keyed()
 	return func(row schemas.Row) string {
@@ -187,9 +186,9 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 	return found, b.tx.PruneVocabulary(ctx)
 }
 
-// equalRows returns the stored rows that equal a blocked row and still have no owner after the
-// file's other rows have been merged. Each row is encoded as Block.Place<<16 | index within the
-// block.
+// equalRows returns the stored rows that equal a blocked row and have no owner. It is called after
+// the file's other rows have been merged into the table. A row is identified by its block's
+// sequence number, shifted left by 16 bits, plus its index in the block.
 func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, error) {
 	copies, kindOf := bitset{}, unidentified(b.tx.Schema())
 	if len(b.stored) == 0 {
@@ -217,9 +216,9 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 	return copies, nil
 }
 
-// hideCopies marks the stored copies of blocked rows as erased, and returns their number. A row is
-// a copy if it is in the given result of equalRows. A row without an owner is also a copy if it has
-// the same key as a blocked row.
+// hideCopies marks the stored copies of blocked rows as erased, and returns their number. The
+// copies are the rows in the set `equal` (see equalRows), and any row without an owner that has the
+// same key as a blocked row.
 func (b *blockedRows) hideCopies(pass *table.RowPass, equal bitset) (found int, err error) {
 	owners, keys := forget.OwnersOf(b.tx.Schema()), schemas.NewKeys(b.tx.Schema())
 	hasBlockedKey := func(row schemas.Row) bool {

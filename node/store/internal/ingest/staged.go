@@ -15,7 +15,7 @@ type stagedRows struct {
 	tx     *table.Tx
 	to     *engine.Appender
 	rows   int
-	places []uint64 // Block.Place of each block
+	places []uint64 // sequence number of each block
 	starts []int    // 0-based number of each block's first row
 	batch  engine.Rows
 
@@ -25,8 +25,8 @@ type stagedRows struct {
 	admitted []uint64
 }
 
-// count records that another row of the file was read. The argument is false if the row was skipped
-// as expired or blocked by a tombstone.
+// count records that another row of the file was read. `admitted` is false if the row was skipped
+// because it had expired or matched a tombstone.
 func (f *stagedRows) count(admitted bool) {
 	if f.read%64 == 0 {
 		f.admitted = append(f.admitted, 0)
@@ -60,7 +60,8 @@ func (f *stagedRows) add(row schemas.Row, part engine.Part) error {
 	return err
 }
 
-// find returns the Block.Place of the block that holds row n, and the row's index in that block.
+// find returns the sequence number of the block that holds row n, and the row's index in that
+// block.
 func (f *stagedRows) find(n int) (place uint64, i int) {
 	at, first := slices.BinarySearch(f.starts, n)
 	if !first {

@@ -75,7 +75,8 @@ type batchHistory struct {
 	stop func() bool
 }
 
-// batchValidator returns a Review for validating a batch.
+// batchValidator returns a validator that compares a batch of new rows with the table's stored
+// rows.
 func (im *Importer) batchValidator() *validate.Review {
 	sn, m := im.table.Snapshot(), &im.batchHistory
 	defer sn.Close()

@@ -21,9 +21,10 @@ type window struct {
 }
 
 // add advances the window by one row and returns the window's hash. The second result is true if
-// this window should be compared with the windows of other files. Only a quarter of the windows
-// with enough variation (see varied) are compared. They are selected by their hash, so every file
-// selects the same windows.
+// this window should be compared with the windows of other files.
+//
+// A window qualifies only if its rows differ enough (see the constant `varied`). A quarter of those
+// windows are then selected by their hash, so that equal windows are selected in every file.
 func (w *window) add(row uint64) (hash uint64, telling bool) {
 	if w.n == 0 {
 		w.leaving = 1

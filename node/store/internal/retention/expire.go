@@ -18,8 +18,8 @@ import (
 // Sweep holds the options of Expire. With the zero value, Expire only hides and unhides rows.
 type Sweep struct {
 	Ran time.Duration // how long the node has run since the last call to Expire
-	// Destroy allows expired rows to be destroyed if they have also expired by the latest time that
-	// the node trusts (see forget.Clock).
+	// Destroy allows expired rows to be destroyed. A row is destroyed only if it is also expired
+	// according to the node's last confirmed time (see forget.Clock).
 	Destroy bool
 	// Confirm is true if the node owner has confirmed that the clock and the retention periods are
 	// correct. All expired rows are then destroyed immediately.
@@ -32,7 +32,7 @@ type Expiry struct {
 	Before time.Time `json:"before"` // rows older than this have expired
 	Rows   int       `json:"rows"`   // rows that have not expired
 	Hidden int       `json:"hidden"` // expired rows that are out of use but not destroyed yet
-	// Why explains why the hidden rows have not been destroyed, and what to do.
+	// Why is a message that says what delays the destruction of expired rows, and what to do.
 	Why       string `json:"why,omitempty"`
 	Destroyed int    `json:"destroyed"`
 
@@ -42,9 +42,10 @@ type Expiry struct {
 }
 
 // Expire hides, unhides and destroys rows according to their age. If one table fails, it continues
-// with the other tables. Calls must not overlap. The argument named "last" is the result of the
-// previous call, which lets Expire skip unchanged tables. The exists callback reports whether the
-// node has a table with the given name.
+// with the other tables. Calls must not overlap.
+//
+// `last` is the result of the previous call, and lets Expire skip unchanged tables. `exists`
+// reports whether the node has a table with the given name.
 func (n Node) Expire(
 	ctx context.Context, how Sweep, last []Expiry, exists func(name string) bool,
 ) ([]Expiry, error) {
@@ -73,10 +74,10 @@ func (n Node) Expire(
 	return all, errors.Join(failed, n.Policy.SaveExpiry(state))
 }
 
-// unknownKeepTable guards against a misspelt table name in the retention settings. A table that is
-// not listed in Keep.Tables gets the default retention period. If Keep.Tables gives a longer period
-// to a name that matches no table, that setting may have been meant for this table.
-// unknownKeepTable returns such a name, or "" if there is none.
+// unknownKeepTable looks for a possible misspelling of a table's name in the retention settings
+// (Keep.Tables). It returns a name from the settings that matches no table and has a longer
+// retention period than the default. It returns "" if there is no such name, or if the table `of`
+// has its own setting.
 func unknownKeepTable(k *table.Keep, of string, exists func(string) bool) string {
 	if _, own := k.Tables[of]; own {
 		return ""
@@ -97,11 +98,10 @@ type tableSweep struct {
 	hold         forget.Hold
 	unknownTable string
 
-	// due is the number of rows that have expired even by the latest time that the node trusts (see
-	// forget.Clock). Only these rows may be destroyed.
+	// `due` is the number of expired rows that may be destroyed. These rows are expired according
+	// to both the node's clock and its last confirmed time (see forget.Clock).
 	due int
-	// misHidden is true if an expired row is not hidden yet, or if a row is hidden as expired but
-	// is no longer expired.
+	// misHidden is true if some row's "expired" flag is out of date and must be set or cleared.
 	misHidden bool
 }
 
@@ -149,8 +149,8 @@ func (e *tableSweep) older(pass *table.RowPass, cutoff int64) table.Predicate {
 	return func(row schemas.Row, m *engine.Meta) bool { return born(row, m) < cutoff }
 }
 
-// count scans the table. It counts the rows that have not expired, the expired rows, and the
-// expired rows that may already be destroyed.
+// count scans the table and counts its expired and unexpired rows. It also counts how many of the
+// expired rows may be destroyed now.
 func (e *tableSweep) count(pass *table.RowPass) error {
 	hide, destroy := e.Cutoffs(e.Table)
 	if hide == forget.Never && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
@@ -173,9 +173,10 @@ func (e *tableSweep) count(pass *table.RowPass) error {
 	})
 }
 
-// release decides which expired rows to destroy now. It returns the time before which rows are
-// destroyed, or forget.Never to destroy none. A deletion that looks like a mistake is delayed, for
-// example if it would remove most of the table. release records that delay in e.hold.
+// release decides which expired rows to destroy now. It returns a cutoff time for the rows to
+// destroy, or forget.Never to destroy none. If the deletion looks like a mistake, it is postponed
+// and the delay is recorded in e.hold. An example is a deletion that would remove most of the
+// table.
 func (e *tableSweep) release(cutoff int64) int64 {
 	if e.due == 0 || e.how.Confirm {
 		e.hold = (forget.Hold{})
@@ -220,10 +221,10 @@ func (e *tableSweep) why() string {
 		"choir data expire --yes"
 }
 
-// RecoverClock handles the loss of the stored confirmed time, which is the latest time that the
-// node trusts for destroying expired rows (see forget.Clock). It resets the confirmed time to the
-// time of the oldest import. Otherwise the node would start again from the machine's clock, and
-// would trust that clock even if it had just jumped.
+// RecoverClock resets the node's confirmed time to the time of the oldest import, if the stored
+// value was lost. The confirmed time decides which expired rows may be destroyed (see
+// forget.Clock). Without this reset, the node would trust the machine's clock, even if that clock
+// had just jumped.
 func (n Node) RecoverClock() {
 	if !n.Policy.ClockLost() {
 		return
