@@ -99,10 +99,9 @@ func (c operatorsService) GetBlob(
 	return c.streamPublic(req, stream)
 }
 
-// GetStatus returns the status of the cluster as this coordinator sees it. It first asks the leader
-// to confirm that this coordinator is up to date, and fails if there is no confirmation. With
-// req.Unconfirmed, it returns the possibly outdated status instead of failing. The leader's name is
-// empty if no leader was found.
+// GetStatus returns the status of the cluster as this coordinator sees it. It fails unless the
+// leader confirms that this coordinator is up to date. If req.Unconfirmed is set, it returns the
+// possibly outdated status instead of failing. The leader's name is empty if no leader was found.
 func (c operatorsService) GetStatus(
 	ctx context.Context, req *choirv1.StatusRequest,
 ) (*choirv1.StatusReply, error) {
@@ -138,7 +137,7 @@ func (c operatorsService) GetStatus(
 	return out, nil
 }
 
-// replicaStatuses queries the status of every voter.
+// replicaStatuses queries the status of every voting coordinator.
 func (c *Coordinator) replicaStatuses(
 	ctx context.Context, s *state.State,
 ) (out []*choirv1.ReplicaStatus) {
@@ -179,7 +178,7 @@ func countEnrolled(s *state.State) (n uint32) {
 }
 
 // GetBundle streams an audit bundle: the whole audit log, with a log head that a majority of the
-// voters has signed.
+// voting coordinators has signed.
 func (c operatorsService) GetBundle(
 	_ *choirv1.BundleRequest, stream choirv1.Operators_GetBundleServer,
 ) error {

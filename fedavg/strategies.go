@@ -113,8 +113,9 @@ var strategies = map[string]struct {
 		}},
 }
 
-// adaptiveParams returns the parameters of the FedOpt strategies. FedAdagrad has no beta1 or beta2,
-// because it uses no moving averages.
+// adaptiveParams returns the default parameters of FedAdam, FedYogi and FedAdagrad. If beta2 is the
+// marker `optional`, beta1 and beta2 are omitted. That is for FedAdagrad, which uses no moving
+// averages.
 func adaptiveParams(rate, beta2 float64) paramDefaults {
 	t := paramDefaults{"server_rate": rate, "uniform": optional, "tau": .001}
 	if beta2 != optional {

@@ -69,8 +69,8 @@ type Config struct {
 	Poll time.Duration
 
 	// Queries controls whether the node responds to queries about its rows. With "exact", the node
-	// responds unless its rows are protected or Report is false. With "none" or "", it declines all
-	// queries.
+	// responds unless its rows are protected or Config.Report is false. With "none" or "", it
+	// declines all queries.
 	Queries string
 
 	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. On a
@@ -260,8 +260,8 @@ type Deps struct {
 	Now func() time.Time
 	// Rand must be crypto/rand.Reader, except in tests.
 	Rand io.Reader
-	// Keys opens the key that encrypts the node's files, given the key directory. If Keys is nil,
-	// seal.OpenKeys is used.
+	// Keys unlocks the encryption key of the node's files. Its argument is the directory that holds
+	// the key files. If the field is nil, seal.OpenKeys is used.
 	Keys func(dir string) (*seal.Box, error)
 	// Observe receives the node's events. The zero value ignores them.
 	Observe Observer
@@ -294,9 +294,9 @@ func (d Deps) dataKey(dir string) (*seal.Box, error) {
 	return DataKey(dir, open)
 }
 
-// DataKey opens the key that encrypts the files in a node's directory. It calls the open function
-// with the path of the key directory, and that function must create a key if there is none. If
-// encrypted files exist but their key is missing, DataKey returns an error instead.
+// DataKey unlocks the key that encrypts the files in a node's directory. It does so by calling
+// `open` with the path of the key directory. `open` must create a key if there is none. If
+// encrypted files exist but their key is missing, DataKey returns an error without calling `open`.
 func DataKey(dir string, open func(keys string) (*seal.Box, error)) (*seal.Box, error) {
 	keys := filepath.Join(dir, "keys")
 	// If the key is missing, the error message names the first of these encrypted files that

@@ -25,17 +25,17 @@ func (n *Node) pollRequest(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	return req
 }
 
-// jobsWithState returns the names of the jobs for which the node has cached models, keeps text
-// encoders or monitors its columns. Polls list these jobs, and the reply names those whose data can
-// be dropped.
+// jobsWithState returns the names of the jobs for which the node keeps cached models, text encoders
+// or column monitoring data. The node lists these jobs in each poll, and the reply names those
+// whose data can be dropped.
 func (n *Node) jobsWithState() []string {
 	jobs := slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs())
 	slices.Sort(jobs)
 	return slices.Compact(jobs)
 }
 
-// pollRequestDuringTask returns a poll request that is safe to build while a task is running. It
-// omits the fields whose values the task modifies, which pollRequest adds.
+// pollRequestDuringTask returns a poll request that is safe to build while a task is running.
+// Unlike pollRequest, it omits the fields whose values the task modifies.
 func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releases.Versions(),
@@ -44,8 +44,8 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastAnnounced(),
 	}
 	req.Roster = n.member.KnownRoster()
-	// The node has releases, but no valid permission to report their metrics. That permission
-	// arrives in a poll reply, so ask the coordinator to reply soon.
+	// The node needs a valid permission to report the metrics of its releases. Permissions arrive
+	// in poll replies, so if the node has none, ask the coordinator to reply soon.
 	if len(req.Versions) > 0 && !n.permission.Load().isValid() {
 		req.WaitMs = uint64(minPoll.Milliseconds())
 	}
@@ -61,8 +61,8 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	req := n.pollRequest(finished)
-	// A masked update is ready to upload. It would normally cancel the poll, but it became ready
-	// before beforePoll set up that cancellation, so skip the poll.
+	// Skip the poll if a masked update is already waiting to be uploaded. Such an update normally
+	// cancels the poll, but this one may have become ready before the call to beforePoll.
 	if n.sessions.NextUpload() != nil {
 		return nil
 	}

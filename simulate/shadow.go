@@ -23,9 +23,11 @@ func (e *syncEngine) startFromShadow(m *mathRound) (file []byte, err error) {
 }
 
 // updateShadow updates the shadow model after a round. The shadow model is an approximation of the
-// global model, which nodes keep up to date by downloading small diffs. As the leader does,
-// updateShadow computes a diff that moves the shadow model towards the new global model. It records
-// the size of that diff. The file argument is the model file that the round started from.
+// global model. Nodes keep it up to date by downloading small diffs.
+//
+// Like a real coordinator, updateShadow computes a diff that moves the shadow model towards the new
+// global model. It records the size of that diff. `file` is the model file that the round started
+// from.
 func (e *syncEngine) updateShadow(round int, file []byte) error {
 	t := e.trial
 	e.shadow = nil
@@ -86,9 +88,9 @@ func (t *trial) recordDiffSize(round int, bytes int64) {
 	t.diffSizes[round] = bytes
 }
 
-// recordSampled tracks when each node was last sampled, which determines how much the node has to
-// download. For each node in the round's cohort, it sets lastRound to the previous round in which
-// the node was sampled. It then remembers the current round for next time.
+// recordSampled records that the nodes of a round's cohort were sampled in this round. It also sets
+// each node's lastRound field to the previous round in which the node was sampled. That round
+// determines how much the node has to download.
 func (c *cohortSampler) recordSampled(m *participation) {
 	if m.number == 1 {
 		c.lastSampled = map[int]int{}
@@ -99,10 +101,10 @@ func (c *cohortSampler) recordSampled(m *participation) {
 	}
 }
 
-// downloadBytes returns the number of bytes that a node downloads in a round. Its first argument is
-// the round in which the node last received the model, or 0 if it never has. The node always
-// downloads the strategy's state. It also downloads either the diffs since that earlier round or
-// the whole model, whichever is smaller.
+// downloadBytes returns the number of bytes that a node downloads in a round. `before` is the round
+// in which the node last received the model, or 0 if it never has. The node always downloads the
+// strategy's state. It also downloads either the diffs since that earlier round or the whole model,
+// whichever is smaller.
 func (c *cohortSampler) downloadBytes(
 	before, round int, difference func(round int) (int64, bool),
 ) int64 {

@@ -137,8 +137,8 @@ func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 // change, it writes the protocol version to the audit log.
 //
 // A verifier needs the version to know which rules on approving releases were in force. These rules
-// have no effect until there is a policy. Writing the record only then keeps the log readable for
-// older versions of choir for as long as possible.
+// have no effect until there is a policy, so the record is not needed earlier. Delaying it keeps
+// the log readable by older versions of choir for as long as possible.
 func (t *transition) beginOversight() {
 	if t.Policy == (Policy{}) {
 		t.recordProtocol()

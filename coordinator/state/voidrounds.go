@@ -41,11 +41,12 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 }
 
 // Outlasts reports whether a job can safely continue after abandoning a masked round whose sum may
-// have been revealed. It always can if nodes will send different values in the next round.
+// have been revealed. This is always safe if the nodes will send different values in the next
+// round.
 //
-// If nodes would send the same values, a second sum over different nodes could expose one of them.
-// The job can then continue only if it is recurring and each group is a fixed set, so that a later
-// run sums exactly the same nodes.
+// If they would send the same values, a second sum over a different set of nodes could expose one
+// node's values. The job can then continue only if it is recurring and each group is a fixed set,
+// so that a later run sums exactly the same nodes.
 func (j *Job) Outlasts(r *Round) bool {
 	return !r.Masks.Repeats || r.Masks.Whole && j.MustSpec().EveryMs > 0
 }
@@ -82,9 +83,9 @@ func (t *transition) consumeRound(
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
 	onlyVoid := reasons.New(reasons.NoRoundClosed, r.Number, why)
 	switch {
-	// Nodes would send the same values in another round, so the run must fail. If a restore from
-	// backup abandoned the round, the command has no time, and the round's opening time is used
-	// instead.
+	// Nodes would send the same values in another round, so the run must fail. The command has no
+	// timestamp if a restore from backup abandoned the round. In that case, use the time at which
+	// the round was opened.
 	case r.Masks.Repeats:
 		t.fail(j, spec, cmp.Or(c.TimeMs, r.Masks.Time),
 			reasons.New(reasons.RoundVoid, r.Number, why))
@@ -142,10 +143,11 @@ func (j *Job) requiredVoidRound() *Round {
 	return nil
 }
 
-// planAfterVoidRound makes sure that a new run has a non-empty plan if a void round forces it to
-// change its round numbers. Only a run with a plan can do so. This is needed in two cases: the
-// statistics round 0 is void and must be repeated under another number, or round numbers were lost
-// in a restore from backup.
+// planAfterVoidRound makes the plan of a new run non-empty if the run must renumber its rounds,
+// because only a run with a plan can do that. Renumbering is needed in two cases:
+//
+//   - Round 0, which collects statistics, is void and must be repeated under another number.
+//   - Round numbers were lost in a restore from backup.
 //
 // p.Why is stored in the state and the audit log, so its text must not be reworded.
 func (j *Job) planAfterVoidRound(p *review.Plan) {

@@ -138,8 +138,8 @@ func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRo
 }
 
 // openOrders returns one page of the erasure and recall orders that some nodes have not carried
-// out. The newest come first. An order that a node has rejected stays in this list permanently, so
-// old orders could otherwise fill the first page.
+// out. It lists the newest first, because an order that a node has rejected stays in the list
+// permanently. Such old orders could otherwise fill the first page.
 func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	var open audit.Orders
 	for _, o := range slices.Backward(s.Orders) {
@@ -155,9 +155,9 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	return rows, p
 }
 
-// orderAdvice returns advice on how to complete the erasure and recall orders shown on the page.
-// Some erasure orders may have been confirmed by nodes with an older version of choir, under that
-// version's rules. The page does not list those orders, so a note gives their number.
+// orderAdvice returns advice on how to complete the erasure and recall orders shown on the page. It
+// adds a note that counts the erasure orders that nodes confirmed under the rules of an older
+// version of choir. The page does not list those orders.
 func orderAdvice(s *state.State, shown []orderRow) []string {
 	var orders []oversight.Order
 	for _, row := range shown {

@@ -200,8 +200,8 @@ func Width[T Int](v []T) int {
 	if T(1)<<31 > 0 {
 		sign = 63
 	}
-	// Find the highest bit in use by combining all values with OR, four at a time. A negative x
-	// counts as -1-x, which needs the same width.
+	// Find the highest bit in use by combining all values with OR, four at a time. A negative x is
+	// first replaced by -1-x, which needs the same number of bytes.
 	var a, b, c, d T
 	i := 0
 	for ; i+4 <= len(v); i += 4 {

@@ -34,14 +34,15 @@ type prediction struct {
 	// resent is true if the client sent the inputs again with its feedback, because they were not
 	// in the cache.
 	resent bool
-	// undated records, for each row, whether its time column was empty. It is set only if the
+	// undated is true for each row whose time column was empty. The slice is filled only if the
 	// client sent the inputs again with its feedback.
 	undated []bool
 	// zoneless is true if the request gave the time of at least one row without a time zone.
 	zoneless bool
 
-	// extended is the schema of extendedRows, which are the inputs parsed again with the columns
-	// and values that only the table has. It is nil if that was not necessary; see readExtended.
+	// extendedRows holds the inputs after a second parse, which includes the columns and values
+	// that the table has but the release lacks. `extended` is the schema of these rows, or nil if
+	// no second parse was needed. See readExtended.
 	extended     *schemas.Schema
 	extendedRows []schemas.Row
 	// rawInputs holds the original input values that the parsed rows cannot represent, as encoded
@@ -54,8 +55,9 @@ type prediction struct {
 // garbage collector, which runs often under load, therefore does not need to scan them.
 type recentPredictions struct {
 	maxBytes int64 // memory limit; 0 means no limit
-	// erasing prevents feedback from storing rows that are being erased. Feedback holds a read lock
-	// from its cache lookup until its rows are stored, and an erasure takes the write lock.
+	// erasing is a lock that prevents feedback from storing rows that are being erased. A feedback
+	// request holds the read lock from its cache lookup until its rows are stored. An erasure takes
+	// the write lock.
 	erasing sync.RWMutex
 
 	mu   sync.Mutex // guards the fields below
@@ -81,9 +83,9 @@ type recentPredictions struct {
 // modelRef holds a model and the number of cached predictions that refer to it.
 type modelRef struct {
 	model *model.Model
-	// extended is set if the predictions' inputs were parsed a second time, with the columns and
-	// values that only the table has. It is the schema of those second rows, which the cache stores
-	// directly after each prediction's ordinary rows.
+	// extended is set if the predictions' inputs were parsed a second time, to include the columns
+	// and values that the table has but the release lacks. It is the schema used for that second
+	// parse. The cache stores the resulting rows directly after each prediction's ordinary rows.
 	extended *schemas.Schema
 	refs     int
 }
@@ -94,9 +96,9 @@ type predictionEntry struct {
 	at    int64  // Unix time in nanoseconds
 	model uint32 // index of the prediction's model in recentPredictions.models
 	count int32  // number of rows
-	// block and offset locate the prediction's row values in the cache's storage. Blocks are
-	// numbered from the first one ever created, so the index in recentPredictions.blocks is block
-	// minus droppedBlocks.
+	// block and offset locate the prediction's row values in the cache's storage. A block keeps its
+	// number when older blocks are dropped. To get its index in recentPredictions.blocks, subtract
+	// recentPredictions.droppedBlocks.
 	block  uint32
 	offset uint32
 	width  int32 // values per row; 0 if the inputs were not cached
@@ -106,9 +108,9 @@ type predictionEntry struct {
 
 	zoneless bool // true if the request gave a time without a time zone
 	erased   bool // true if the inputs were overwritten because a customer was erased
-	// orphans is set when the prediction is erased because it contains a customer's row. It is the
-	// number of the prediction's rows that had no owner. The search method explains why they are
-	// still counted.
+	// orphans is the number of rows in this prediction that had no owner. It is set when the
+	// prediction is erased because another of its rows belongs to an erased customer. Later
+	// searches for a customer still report this number; see recentPredictions.search.
 	orphans uint16
 }
 
@@ -227,8 +229,8 @@ func (m *recentPredictions) evict(now time.Time) {
 // withinLimit reports whether the cache is within its memory limits. It returns true if the cache
 // holds only one prediction, however large that is.
 func (m *recentPredictions) withinLimit() bool {
-	// entry is the estimated number of bytes per prediction in m.ring and m.byID. It includes spare
-	// capacity, because both grow by doubling.
+	// entry is the estimated number of bytes that each prediction takes in m.ring and m.byID. The
+	// estimate includes spare capacity, because the ring and the map grow by doubling.
 	const entry = 160
 	n, room := int64(m.next-m.first), m.maxBytes
 	if room == 0 && slices.ContainsFunc(m.models, modelRef.hasWideRows) {

@@ -59,18 +59,18 @@ type Server struct {
 	// divided among them.
 	recommenders atomic.Int64
 
-	mu      sync.Mutex // mu guards the skipped field, and serialises updates of the current field.
+	mu      sync.Mutex // guards `skipped`, and serialises updates of `current`
 	skipped map[string]uint64
 
 	recalled   sync.Map // maps a model name to the version that was last recalled
-	tableLocks sync.Map // table name to *tableLock
+	tableLocks sync.Map // maps a table's name to its *tableLock
 }
 
 // release holds a served model and its serving state.
 type release struct {
 	model *model.Model
-	// outline is the model without its parameters. Cached predictions refer to it, so that they do
-	// not keep the parameters of an old release in memory.
+	// outline is a copy of the model without its parameters. Cached predictions refer to this copy,
+	// so that they do not keep an old release's parameters in memory.
 	outline *model.Model
 	version uint64
 	digest  string
@@ -86,19 +86,20 @@ type release struct {
 	outputSpecs []task.Tensor // names, types and widths of the model's outputs, without data
 	// counts the rows whose predicted probability reached the job's alert threshold
 	alerts prometheus.Counter
-	// unseen counts the unknown input values in requests. A new release of the model takes over the
-	// counter if it has the same schema.
+	// unseen counts the unknown input values in requests. If the model's next release has the same
+	// schema, it continues to use this counter.
 	unseen *unseenCounter
-	// extended caches the release's schema combined with its table's schema. Feedback needs it to
-	// store complete rows.
+	// extended caches a schema that combines the release's schema with the table's schema. The
+	// server needs it to store complete rows when feedback arrives.
 	extended extendedSchema
 
-	// toStore and extendedToStore convert a prediction's rows to the table's schema when feedback
-	// is stored. They convert from the release's schema and from the extended schema, respectively.
+	// toStore and extendedToStore cache the conversions of a prediction's rows to the table's
+	// schema, for storing feedback. The first converts from the release's schema, and the second
+	// from the combined schema in the `extended` field.
 	toStore, extendedToStore conversionCache
 
-	// format caches how the model's table parses times and categories. Each request checks that it
-	// is still up to date.
+	// format caches the table's settings for parsing times and categories. Each request checks that
+	// the cached settings are up to date.
 	format atomic.Pointer[inputFormat]
 }
 
@@ -245,9 +246,9 @@ func CloseListener(l net.Listener) error {
 	return nil
 }
 
-// These constants give predictions priority over training. Each time that training has run for
-// trainingSlice, it pauses until no prediction is in progress. A pause lasts at most trainingWaits,
-// so that training still makes progress under heavy load.
+// These constants give predictions priority over training. After running for the duration
+// `trainingSlice`, training pauses until no prediction is in progress. `trainingWaits` is the
+// longest pause, so that training still makes progress under heavy load.
 const (
 	trainingSlice = 500 * time.Microsecond
 	trainingWaits = 4 * time.Millisecond

@@ -30,13 +30,13 @@ type Answer struct {
 	Outcome string
 	TimeMS  int64 // according to the node's clock
 	Count   int   // number of confirmations that the node has sent for this order
-	// Redone is set if the erasure was ordered again for the same customer, and the node completed
-	// that later order. It is the number of the later order, and is 0 otherwise.
+	// Redone is the number of a later erasure order for the same customer that the node has
+	// completed. It is 0 if there is no such order.
 	Redone uint64 `json:",omitempty"`
 	// Gaps lists the reasons why the erasure may have missed rows; see Confirmation.Gaps.
 	Gaps string `json:",omitempty"`
-	// Rechecked is true if the erasure was ordered again for the same customer, and the node then
-	// found no reason why it could have missed rows (NoGaps).
+	// Rechecked is true if the node completed a later erasure order for the same customer, and then
+	// reported no reason to suspect missed rows (NoGaps).
 	Rechecked bool `json:",omitempty"`
 }
 
@@ -71,9 +71,9 @@ func (o OrderState) Outstanding() []string {
 	})
 }
 
-// Checked returns, in sorted order, the nodes that completed an erasure and found no reason why
-// they could have missed rows. Before protocol version 4, nodes confirmed erasures without making
-// all these checks. Such a node is returned by neither Checked nor Outstanding.
+// Checked returns, in sorted order, the nodes that completed an erasure and reported no reason to
+// suspect missed rows. Before protocol version 4, nodes confirmed erasures without fully checking
+// for missed rows. Neither this method nor OrderState.Outstanding returns those nodes.
 func (o OrderState) Checked() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Gaps != NoGaps && !o.Answers[node].Rechecked
@@ -86,7 +86,8 @@ func (o OrderState) Asks(node string) bool {
 	return ok
 }
 
-// Next returns the number that the next order must have, given the number of the last restore.
+// Next returns the sequence number that the next erasure or recall order must have. `restore` is
+// the number of the federation's last restore from backup.
 func (all Orders) Next(restore uint64) uint64 {
 	if len(all) == 0 {
 		return NextDecision(0, restore)
@@ -99,9 +100,9 @@ func (all Orders) find(number uint64) (int, bool) {
 		func(o OrderState, n uint64) int { return cmp.Compare(o.Order.Number, n) })
 }
 
-// CheckRepeat validates an erasure order that repeats an earlier order for the same customer.
-// r.Repeats must be the number of that customer's first erasure order. Every node in r must also be
-// subject to that first order.
+// CheckRepeat validates an erasure order r that repeats an earlier order for the same customer.
+// r.Repeats must be the number of that customer's first erasure order. The first order must also
+// include every node in r.Nodes.
 func (all Orders) CheckRepeat(r *Order) error {
 	if r.Repeats == 0 {
 		return nil

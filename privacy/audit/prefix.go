@@ -18,8 +18,8 @@ type Prefix struct {
 	Path [][32]byte
 }
 
-// ProvePrefix returns a proof that the records covered by the log head h start with this log's
-// first size records. h must be a head of this log.
+// ProvePrefix returns a proof that the log described by the head h starts with the first `size`
+// records of l. h must be a head of l.
 func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	if size == 0 || size > h.Size || h.Size > l.Size() {
 		return Prefix{}, fmt.Errorf("cannot create a consistency proof for the first %d records: the "+

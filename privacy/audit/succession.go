@@ -44,7 +44,7 @@ const (
 
 const domainFinal = "choir/final-ledger/v1"
 
-// KindSucceeded is the kind of Succeeded.
+// KindSucceeded is the record kind of the type [Succeeded].
 const KindSucceeded Kind = 56
 
 // Kind returns KindSucceeded.
@@ -156,11 +156,11 @@ func (h *history) succeed(r *Succeeded) error {
 // it inherited by restoring another node's rows.
 func (l Ledger) HasPaid(node string) bool { return l.total(node).jobs > 0 }
 
-// Holders returns the other nodes that have had the rows that a node (of.Node) is restoring. These
-// are the old node (of.From) and all nodes linked to it by earlier restores of rows.
+// Holders returns the other nodes that have held the rows that a node (of.Node) is restoring. It
+// starts at the old node (of.From), and follows earlier restores in both directions.
 //
-// An earlier restore with BasisUnspent is a one-way link: it leads from its old node to its new
-// node, but not back. Such a link is ignored entirely if of.Basis is BasisFinal.
+// Earlier restores with BasisUnspent are an exception. They are followed only from their old node
+// to their new node, and not at all if of.Basis is BasisFinal.
 func (l Ledger) Holders(of Succession) []string {
 	nodes := []string{of.From}
 	add := func(node string) {
@@ -181,8 +181,8 @@ func (l Ledger) Holders(of Succession) []string {
 }
 
 // inherit updates the ledger after a node has restored another node's rows. For each job and day,
-// it raises the new node's spent privacy budget to the maximum that any node with these rows has
-// spent. It does not modify data that the ledger shares with its copies.
+// the new node inherits the highest privacy spending of any node that has held these rows. Copies
+// of the ledger are not affected.
 func (l *Ledger) inherit(s Succession) {
 	holders := l.Holders(s)
 	l.Successions = append(slices.Clip(l.Successions), s)
@@ -205,9 +205,11 @@ func (l *Ledger) inherit(s Succession) {
 	}
 }
 
-// inherited returns a copy of the account in which the successor node has spent at least as much
-// privacy budget as the old node (from). The old node's Paid.Last is not copied. The successor
-// cannot resend the old node's last update, so another attempt at that round spends budget again.
+// inherited returns a copy of the account in which the successor has spent at least as much privacy
+// budget as the old node (`from`).
+//
+// The old node's last paid round (Paid.Last) is not copied. The successor cannot resend the old
+// node's update, so it must spend budget again if that round is retried.
 func (a Account) inherited(successor, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
 	paid := a.Paid[successor]
@@ -224,9 +226,9 @@ func (a Account) inherited(successor, from string) *Account {
 	return &a
 }
 
-// MostOf returns, for the rows of each day, the highest privacy budget that any of the nodes has
-// spent. The second result lists, in sorted order, the jobs in which any of these nodes has spent
-// budget. It omits jobs with a window.
+// MostOf returns the highest privacy spending of any of the given nodes, computed separately for
+// each day's rows. It also returns a sorted list of the jobs in which these nodes have spent
+// budget. That list omits jobs that read only a window of recent days.
 func (l Ledger) MostOf(nodes []string) (highest dp.Account, entered []string) {
 	for _, node := range nodes {
 		highest = highest.Max(l.Of(node))

@@ -78,12 +78,12 @@ func OpenKeys(dir string, rand io.Reader) (*Box, error) {
 	return Unseal{Mode: UnsealFile}.Open(dir, rand)
 }
 
-// KeyLost detects that the key for a directory's encrypted files has been lost. Without this check,
-// a new key would be created, which could not decrypt the files and would hide the loss.
+// KeyLost returns an error that wraps ErrKeyLost if a directory has encrypted files but data.key
+// does not exist. Without this check, a new key would be created. That key could not decrypt the
+// files, and would hide the loss.
 //
-// The keys argument is the directory that should contain data.key, and dir is the data directory.
-// The remaining arguments are fs.Glob patterns for the encrypted files in dir. The error wraps
-// ErrKeyLost if a file matches although data.key does not exist.
+// `keys` is the directory that should contain data.key, and `dir` is the data directory. `files`
+// holds fs.Glob patterns for the encrypted files in `dir`.
 func KeyLost(keys, dir string, files ...string) error {
 	path := filepath.Join(keys, "data.key")
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -285,9 +285,9 @@ func Reseal(dir string, from, to Unseal) error {
 }
 
 // resealLock returns the keys that will encrypt and decrypt data.key after Reseal has switched to
-// the mode u.Mode. With UnsealFile, it creates the key file at the given path. Unlike Unseal.lock,
-// it does so even though data.key exists. If an interrupted Reseal has already created the key
-// file, that file is reused.
+// the mode u.Mode. In the mode UnsealFile, it creates a key file at the path `unseal`, or reuses
+// one that an interrupted Reseal left there. Unlike Unseal.lock, it creates this file even if
+// data.key already exists.
 func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	if u.Mode != UnsealFile {
 		return u.lock(filepath.Dir(unseal))
@@ -302,8 +302,9 @@ func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	return ageLock{id.Recipient(), id}, nil
 }
 
-// openUnseal reads the private key at path, which decrypts the data key file at the second path
-// (data). If neither file exists yet, it creates a new private key.
+// openUnseal reads the private key that decrypts the data key. `path` is the private key's file,
+// and `data` is the data key's file. If neither file exists yet, openUnseal creates a new private
+// key.
 func openUnseal(path, data string) (*age.X25519Identity, error) {
 	id, err := readUnseal(path)
 	if !errors.Is(err, fs.ErrNotExist) {

@@ -91,9 +91,9 @@ func newMasker(masks []mask) *masker {
 	return m
 }
 
-// apply masks the next chunk of values in place. The bits argument is the width of a value; any
-// higher bits are meaningless afterwards. Each value consumes four bytes of every mask's key
-// stream, or eight bytes if the width exceeds 32 bits.
+// apply masks the next chunk of values in place. Only the low `bits` bits of each result are
+// meaningful. Each value consumes four bytes of every mask's key stream, or eight bytes if `bits`
+// exceeds 32.
 func (m *masker) apply(numbers []int64, bits int) {
 	size, add := 4, m.add32
 	if bits > 32 {

@@ -37,9 +37,9 @@ func addPacked(dst, src []byte, tops []uint64) {
 	for i, top := range tops {
 		d := dst[8*i : 8*i+8 : 8*i+8]
 		a, b := le.Uint64(d), le.Uint64(src[8*i:8*i+8:8*i+8])
-		// Every word contains the top bit of at least one packed value, and that bit is cleared
-		// here. The carry from the previous word therefore stops at that bit, and can be added
-		// separately.
+		// The carry from the previous word can be added separately, because it cannot overflow this
+		// word. Every word contains the top bit of at least one packed value. That bit is cleared
+		// in both operands, so the carry stops there.
 		low, out := bits.Add64(a&^top, b&^top, 0)
 		le.PutUint64(d, (low+carry)^(a^b)&top)
 		carry = out

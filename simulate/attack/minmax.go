@@ -31,8 +31,9 @@ func (MinMax) Forge(r *Round) {
 	}
 	far := math.Inf(1)
 	widest := maxSquaredDistance(r.Honest)
-	// For each honest update v, find the shift γ at which the forged update is as far from v as
-	// allowed, by solving |mean + γ·against − v|² = widest. Keep the smallest γ.
+	// For each honest update v, find the shift γ that puts the forged update at the largest allowed
+	// distance from v. That γ solves the equation `|mean + γ·against − v|² = widest`. Keep the
+	// smallest γ.
 	for _, v := range r.Honest {
 		var aa, ad, dd float64
 		for k, m := range mean {

@@ -60,8 +60,8 @@ func Trainer(command []string, dir string, env []string, digests map[string]stri
 const NoSourceWarning = "the trainer's Python source was not found, so changes to its code may " +
 	"go unnoticed; name its files in trainer.command"
 
-// LacksSource reports whether there is a trainer command but digests covers none of its Python
-// code.
+// LacksSource reports whether a trainer command is set, but none of the given digests covers its
+// Python code.
 func LacksSource(command []string, digests map[string]string) bool {
 	for i, word := range command {
 		if filepath.Ext(word) == ".py" && digests[wordKey(i)] != "" {
@@ -101,8 +101,8 @@ func (s *sources) addWord(key, word, path string) (err error) {
 		return s.addShellFile(path)
 	case ".py":
 		s.noteScript(path)
-		// LacksSource recognises Python code only by a .py extension or by a module digest. This
-		// script's name lacks the extension, so also record it as a module.
+		// If the script's name does not end in .py, also record the script as a module. Otherwise
+		// the function LacksSource would not recognise it as Python code.
 		if filepath.Ext(word) != ".py" {
 			_, err = s.add(modulePrefix+"__main__", path)
 		}
@@ -110,7 +110,8 @@ func (s *sources) addWord(key, word, path string) (err error) {
 	return err
 }
 
-// add adds a file to the digest of a key. It reports false if the key already covers the file.
+// add includes a file in the digest that is stored under the given key. It returns false if that
+// digest already includes the file.
 func (s *sources) add(key, path string) (bool, error) {
 	id := [2]string{key, realPath(path)}
 	if s.seen[id] {

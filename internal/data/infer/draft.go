@@ -38,9 +38,9 @@ type Draft struct {
 	How      readers.CSV
 	Warnings []string // warnings that the user should read before using the schema
 
-	// Key and Owner are suggestions that are not applied to the schema. Key lists the columns that
-	// seem to identify a row. Owner is an ignored column that seems to identify the row owner.
-	// Either may be empty.
+	// Key and Owner suggest the key columns and the owner column. Neither is applied to the schema,
+	// and either may be empty. `Key` lists the columns that seem to identify a row. `Owner` is an
+	// ignored column that seems to identify the row's customer.
 	Key   []string
 	Owner string
 }
@@ -50,7 +50,8 @@ type DraftOptions struct {
 	Label   string // the column to predict; if empty, the label is guessed
 	NodesBy string // a column that only assigns rows to nodes; the schema ignores it
 	// Assume allows guessing format options that are helpful but not required, such as the positive
-	// class of a label with two values. Set it only if the file will be read with Draft.How.
+	// class of a label with two values. Set it only if the file will later be read with the options
+	// that the draft returns (Draft.How).
 	Assume bool
 }
 
@@ -58,8 +59,8 @@ type DraftOptions struct {
 type Ignored struct {
 	Name string
 	Why  string
-	// As is a definition that the user could add to the schema to include the column. It is nil if
-	// the draft suggests none.
+	// As is a suggested column definition. The user can add it to the schema to stop ignoring the
+	// column. It is nil if there is no suggestion.
 	As *schemas.Column
 }
 

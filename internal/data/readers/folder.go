@@ -19,16 +19,17 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Open opens a data file to be read by Format.Read with the options c, and sets c.Own. If the
-// schema has an ImageInput, Open also configures c so that rows can refer to PNG and JPEG files by
-// path. These paths must stay within the data file's directory.
+// Open opens a data file to be read by Format.Read with the options c. It marks the file as trusted
+// by setting c.Own. If the schema accepts image files (see Schema.ImageInput), Open also configures
+// c so that rows can refer to PNG and JPEG files by path. These paths must stay within the data
+// file's directory.
 //
-// name may also be a directory of Parquet files, as written by Spark or pandas. Open presents them
-// as a single file, in which partition directories such as shop=a become columns.
+// `name` may also be a directory of Parquet files, as written by Spark or pandas. Open presents
+// them as a single file, in which partition directories such as shop=a become columns.
 //
-// For an image schema, name may be a directory with one subdirectory of images per label value,
-// like torchvision's ImageFolder. Open then returns a CSV listing of the images, in which any
-// column of kind key holds the image's path.
+// For an image schema, `name` may be a directory with one subdirectory of images per label value,
+// like torchvision's ImageFolder. Open then returns a CSV listing of the images. If the schema has
+// a column of kind "key", that column holds each image's path.
 func (c *CSV) Open(name string, s *schemas.Schema) (io.ReadSeekCloser, error) {
 	c.Own = true
 	if info, err := os.Stat(name); err == nil && info.IsDir() {

@@ -5,14 +5,15 @@ import (
 	"slices"
 )
 
-// A schema can grow by gaining categories, ids, wider ranges, optional columns, keys and owner
-// columns. Rows of the older schema stay valid in the grown schema as long as the old categories
-// keep their indices. These rows have no values for the new columns. To convert rows of the grown
-// schema back to the older one, use the Terms type.
+// A schema can grow: it can gain categories, ids, wider ranges, optional columns, key columns and
+// owner columns. Existing rows stay valid as long as the old categories keep their indices. These
+// rows have no values for the new columns. The type `Terms` converts rows of the grown schema back
+// to the older schema.
 
-// Covers reports whether s is a backward-compatible extension of older: it accepts all values that
-// older accepts, may have additional optional, key and owner columns, and is otherwise equal.
-// Ignore, Grow, aliases and time zones are not compared.
+// Covers reports whether s is a backward-compatible extension of the older schema. That is, s
+// accepts all values that the older schema accepts. It may add optional columns, key columns and
+// owner columns, but must otherwise be equal. The `Ignore` and `Grow` fields, aliases and time
+// zones are not compared.
 func (s *Schema) Covers(older *Schema) bool {
 	if s.Name != older.Name || s.Unit != older.Unit || s.Label != older.Label ||
 		!slices.Equal(s.Image, older.Image) {
@@ -54,8 +55,8 @@ func (c *Column) Covers(older *Column) bool {
 	grown := *older
 	grown.Key = older.Key || c.Key
 	if c.Owner {
-		// Ignore Required when comparing owner columns, because Schema.After adjusts it to suit the
-		// older schema.
+		// Do not compare the `Required` field of owner columns, because Schema.After adjusts that
+		// field to suit the older schema.
 		grown.Required = c.Required
 	}
 	switch {
@@ -63,8 +64,8 @@ func (c *Column) Covers(older *Column) bool {
 	// can be computed from the text.
 	case c.KeepsText() && older.Kind == Text:
 		return c.Required == older.Required
-	// Hashed columns and columns derived from the time must stay the same. Widening the range of a
-	// hashed column would change its hashes.
+	// Hashed columns, and columns derived from the time column, must not change. For example,
+	// widening the range of a hashed column would change its hashes.
 	case c.Hashed || c.Part != "":
 	case len(older.Categories) > 0:
 		words := c.words()
@@ -107,7 +108,8 @@ func (c *Column) words() map[string]float64 {
 	return values
 }
 
-// firstWord returns the number that encodes the first category (0) or listed id (1).
+// firstWord returns the number that encodes the first entry of c.Categories. It is 1 in an id
+// column and 0 in a category column.
 func (c *Column) firstWord() float64 {
 	if c.Kind == ID {
 		return 1
@@ -142,7 +144,7 @@ func (s *Schema) After(older *Schema) *Schema {
 		}
 		grown.Columns = append(grown.Columns, c)
 	}
-	next := 0 // next is the index at which a new ordinary (not key or owner) column is inserted.
+	next := 0 // where to insert a new column that is not a key or owner column
 	for _, c := range s.Columns {
 		k := next
 		if k == len(grown.Columns) || grown.Columns[k].Name != c.Name {
@@ -164,7 +166,8 @@ func (s *Schema) After(older *Schema) *Schema {
 }
 
 // SameInputs reports whether a model for one schema also works with the other. The schemas may
-// differ only in key and owner columns, Grow, aliases, time zones and Ignore.
+// differ only in key columns, owner columns, aliases, time zones, and the `Grow` and `Ignore`
+// fields.
 func SameInputs(a, b *Schema) bool {
 	own := func(s *Schema) *Schema {
 		s = s.WithoutKeys()

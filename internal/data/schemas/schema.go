@@ -40,8 +40,8 @@ const (
 	Boolean  Kind = "boolean"  // true or false
 	// ID is an integer in [Min, Max] that identifies something, such as a user or an item.
 	ID Kind = "id"
-	// Text is free text. It is stored as up to Length hashed n-grams with ids from 1 to Buckets, or
-	// as the text itself if the column has Keep or an Encoder.
+	// Text is free text. It is stored as hashed n-grams: at most Column.Length ids from 1 to
+	// Column.Buckets. If the column sets `Keep` or `Encoder`, the original text is stored instead.
 	Text Kind = "text"
 	// Sequence is a list of up to Length ids of earlier events, from 1 to Max, with the newest
 	// last.
@@ -49,8 +49,8 @@ const (
 	// Time is the time of the row, as a number or in RFC 3339 format. It orders sequences and is
 	// not a feature.
 	Time Kind = "time"
-	// Key is the hash of a string that identifies the row, such as an order id. It is not a
-	// feature.
+	// Key is the kind of column that stores the hash of a string that identifies the row, such as
+	// an order id. Such a column is not a feature.
 	Key Kind = "key"
 	// Image holds all pixels of an image in packed form. See Schema.Image.
 	Image Kind = "image"
@@ -85,31 +85,32 @@ type Column struct {
 	LongTail bool `json:"longTail,omitempty"`
 	// Required makes a missing value an error.
 	Required bool `json:"required,omitempty"`
-	Length   int  `json:"length,omitempty"` // text, sequence: maximum number of ids, 1 to 4096
+	Length   int  `json:"length,omitempty"` // most ids per text or sequence, 1 to 4096
 	// Buckets is the number of hash buckets for the n-grams of a text column, from 2 to 2^24-1.
 	Buckets int `json:"buckets,omitempty"`
-	Words   int `json:"words,omitempty"` // text: longest word n-gram, 1 to 3; 0 disables them
+	Words   int `json:"words,omitempty"` // most words per n-gram, 1 to 3; 0 disables word n-grams
 	// Characters is the length of the longest character n-gram of a text column, from 3 to 6. 0
 	// disables character n-grams.
 	Characters int    `json:"characters,omitempty"`
-	Seed       uint64 `json:"seed,omitempty"` // text: seed of the n-gram hash
+	Seed       uint64 `json:"seed,omitempty"` // seed for hashing a text column's n-grams
 	// Hashed makes an id column accept strings and hash them to integers from Min to Max.
 	Hashed bool `json:"hashed,omitempty"`
-	// Of names the column from which this column is derived. For a sequence, it names the id column
-	// whose earlier values form the history; leave it empty if files contain the sequence. For a
-	// category that sets Part, it names the time column.
+	// Of names the source column from which this column is derived. For a sequence, the source is
+	// the id column whose earlier values form the history. Leave it empty if files already contain
+	// the sequence. For an hour, weekday or month (see Column.Part), the source is the time column.
 	Of string `json:"of,omitempty"`
-	// By names the id column that groups rows into histories, such as the user. It applies to a
-	// sequence with Of.
+	// By names the id column that groups rows into histories, such as the user id. It applies only
+	// to a sequence that is derived from another column (Column.Of).
 	By string `json:"by,omitempty"`
-	// Part derives a category from the time column Of. It is hour, weekday or month.
+	// Part is "hour", "weekday" or "month" if this category column is derived from a time column.
+	// Column.Of names that time column.
 	Part string `json:"part,omitempty"`
 	// Owner marks an id column as identifying the customer that a row belongs to. The column groups
 	// rows and is not a feature.
 	Owner bool `json:"owner,omitempty"`
 	// Open makes a category column treat unlisted values as missing instead of as errors.
 	Open bool `json:"open,omitempty"`
-	// Key marks the column as part of the key. All key columns together identify a row.
+	// Key marks the column as a key column. Together, the key columns identify a row.
 	Key bool `json:"key,omitempty"`
 	// Shape is the shape of an image column. It must equal Schema.Image.
 	Shape []int `json:"shape,omitempty"`
@@ -118,14 +119,15 @@ type Column struct {
 	// Zone is the time zone of a time column, as a name or an offset such as +08:00. The hour,
 	// weekday and month are derived in this zone.
 	Zone string `json:"zone,omitempty"`
-	// Keep stores the text of a text column itself, for an external trainer or a later encoder.
+	// Keep makes a text column store the original text, so that an external trainer or a text
+	// encoder can use it later.
 	Keep bool `json:"keep,omitempty"`
 	// Encoder is the name or directory of the pretrained encoder that converts a text column to
-	// embeddings. It implies Keep.
+	// embeddings. A column with an encoder stores the original text, as if `Keep` were set.
 	Encoder string `json:"encoder,omitempty"`
 	// Digest is the hex digest of the encoder's file. The CLI sets it in a job's schema.
 	Digest string `json:"digest,omitempty"`
-	Dim    int    `json:"dim,omitempty"` // text: dimension of the encoder's embeddings
+	Dim    int    `json:"dim,omitempty"` // dimension of the text encoder's embeddings
 }
 
 // Schema describes the rows of one data set.
@@ -178,8 +180,8 @@ func (s *Schema) Validate() error {
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		// A column of kind Key may also be listed in Ignore, because WithoutKeys lists such columns
-		// there in a job's schema.
+		// A column of kind Key may also be listed in s.Ignore. Schema.WithoutKeys adds such columns
+		// to that list in a job's schema.
 		if ignored[c.Name] && c.Kind != Key {
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
 				setting.Errorf("name", " %q is also listed under ignore; remove it from that list", c.Name)))
@@ -342,7 +344,7 @@ func (c *Column) checkFields() error {
 func (s *Schema) Encode() []byte {
 	b, err := json.Marshal(s)
 	if err != nil {
-		panic(err) // strings, bools and finite floats always encode
+		panic(err) // cannot happen: a schema has only JSON-compatible values
 	}
 	return b
 }
@@ -599,7 +601,8 @@ func (c *Column) read(text string, into []float64) (err error) {
 	return c.parseSequence(text, into)
 }
 
-// none writes a missing text or sequence value. It returns an error if the column is required.
+// none fills the `into` slice with the encoding of a missing text or sequence. It returns an error
+// if the column is required.
 func (c *Column) none(into []float64) error {
 	clear(into)
 	_, err := c.missing()

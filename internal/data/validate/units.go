@@ -13,32 +13,33 @@ import (
 type units struct {
 	names    []string
 	lines    []int
-	fraction int  // first line with a non-zero number up to 1 that has no unit
-	larger   bool // some number above 1 has no unit
+	fraction int  // first line with a fraction such as 0.1 that has no unit
+	larger   bool // true if a number above 1 appeared without a unit
 	marked   bool // the current number has a unit
 
-	// Without earlier imports, a column is expected to use the first unit in the file, and values
-	// in other units are skipped. That first unit may itself be the mistake, which these two fields
-	// detect:
+	// If there are no earlier imports, the first unit seen in the column is taken as correct, and
+	// values in other units are skipped. That first unit may itself be the mistake. Two fields
+	// detect this:
 	//
-	//   - lead is the number of values in the first unit minus the number of skipped values.
-	//   - other is the unit of the last skipped value.
+	//   - `lead` is the number of values in the first unit minus the number of skipped values.
+	//   - `other` is the unit of the last skipped value.
 	lead  int
 	other string
 }
 
 const (
 	percent = "%"
-	// fraction is a pseudo-unit for numbers up to 1 that have no unit, such as 0.1. A Note uses it
-	// in a column that has also contained percentages, such as 10%.
+	// fraction stands in for the unit of numbers up to 1 that are written without a unit, such as
+	// 0.1. It is recorded (in Note.Units) if the column has also contained percentages, such as
+	// 10%.
 	fraction = "1"
 	maxUnits = 8
 )
 
-// CheckUnit records the text of an amount, as Column.Amount does, and checks its unit immediately
-// so that a bad row can be skipped. The expected unit is the unit of earlier imports. If they had
-// none, it is the first unit in the file's column. If the value has a different unit, CheckUnit
-// returns an error and does not record the value.
+// CheckUnit records the text of an amount, as Column.Amount does. It also checks the amount's unit
+// immediately, so that a bad row can be skipped. The expected unit is the one that earlier imports
+// used, or else the first one seen in this column of the file. If the amount has a different unit,
+// CheckUnit returns an error and does not record it.
 func (r *Review) CheckUnit(name string, c *Column, line int, text string) error {
 	u, n := &c.units, len(c.units.names)
 	c.Amount(line, text)
@@ -90,7 +91,8 @@ func (u *units) observeNumber(line int, x float64) {
 	}
 }
 
-// repeats is a fast path that reports whether text is an amount in the column's first unit.
+// repeats reports whether text is an amount in the first unit that was seen in the column. It is a
+// quick check that avoids parsing the amount.
 func (u *units) repeats(text string) bool {
 	if len(u.names) == 0 {
 		return false
@@ -116,13 +118,13 @@ func hasUnit(all []string, name string) bool {
 	return slices.ContainsFunc(all, func(other string) bool { return sameUnit(name, other) })
 }
 
-// check returns a warning about inconsistent units, or nil. It accepts the units of earlier
-// imports, even if there are several, because the node owner has confirmed them.
+// check returns a warning about inconsistent units, or nil. All units that earlier imports used are
+// accepted, because the node owner has confirmed them.
 func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), past.unitsFor(u)
 	stored := known
 	one := stepOf(1)
-	small := past.since.n > 0 && past.since.top() <= one // all earlier numbers are up to about 1
+	small := past.since.n > 0 && past.since.top() <= one // no earlier number is much above 1
 	switch {
 	case u.fraction > 0 && slices.Contains(names, percent),
 		u.fraction > 0 && !u.larger && slices.Contains(known, percent) &&
@@ -142,8 +144,8 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	case len(names) == 0 && u.fraction == 0:
 		note.Former = past.former
 	}
-	// Values in other units outnumber those in the file's first unit. The first unit was therefore
-	// the mistake, so warn about it instead.
+	// Most values do not use the first unit that appeared in the file. That unit was probably the
+	// mistake, so warn about it rather than about the other units.
 	if u.lead < 0 {
 		w := unitWarning(u.names[0], "many other values", u.other)
 		w.Line = u.lines[0]
@@ -163,8 +165,9 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	return nil
 }
 
-// unitsFor returns the units that a file may use. A confirmed change of unit may have been a
-// one-off, so the next file is allowed to return to the former unit.
+// unitsFor returns the units that a file may use. These are normally the column's current units.
+// After a confirmed change of unit, the next file may also return to the former unit, because the
+// change may have been a one-off.
 func (p *History) unitsFor(file *units) []string {
 	if len(file.names) > 0 && sameUnit(file.names[0], p.former) ||
 		len(file.names) == 0 && p.former == fraction && file.fraction > 0 && !file.larger {
@@ -173,9 +176,9 @@ func (p *History) unitsFor(file *units) []string {
 	return strings.Fields(p.units)
 }
 
-// unitsAfter returns the units that later files may use. If the table had at most one unit, the
-// file's units replace it. If the table had a confirmed mixture of units, the file's units are
-// added to the mixture, because one day's file need not contain them all.
+// unitsAfter returns the units that later files may use, given the column's known units and those
+// of a new file. If at most one unit is known, the file's units replace it. If several are known,
+// the file's units are added to them, because one day's file may not contain them all.
 func unitsAfter(known, file []string) []string {
 	if len(known) <= 1 && len(file) > 0 {
 		return file

@@ -23,8 +23,8 @@ const (
 // DivergenceHint is advice on which job settings to change if training diverges.
 const DivergenceHint = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
 
-// Note describes the trend and how to fix it, or returns "" for Settled. The evidence argument is
-// the text that TrendOf returned. The longer argument is advice on how to train for more rounds.
+// Note describes the trend and how to fix it. It returns "" if the trend is Settled. `evidence` is
+// the text that TrendOf returned, and `longer` is advice on how to train for more rounds.
 func (t Trend) Note(evidence, longer string) string {
 	switch t {
 	case Improving:
@@ -38,8 +38,9 @@ func (t Trend) Note(evidence, longer string) string {
 	return ""
 }
 
-// minImprovingGain is used to warn that training ended while the model was still improving. The
-// primary metric must have improved in the last rounds by more than this fraction, in millionths.
+// minImprovingGain is the threshold for warning that training ended while the model was still
+// improving. It is the relative gain of the primary metric over the last rounds, in millionths
+// (2000 is 0.2%).
 const minImprovingGain = 2000
 
 // TrendOf classifies the end of a learning curve, and returns a description of the metric values
@@ -70,8 +71,8 @@ func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) 
 	case abs(lateLoss)/2 > abs(topLoss) && top-late > abs(top)/20:
 		return Diverging, loss.describeChange(curve[at], curve[n-1])
 	case late-top > share(abs(top), minImprovingGain) && record >= n-window && lateLoss > topLoss:
-		// This text is part of the JSON output of released versions, which compat/shop.sh compares.
-		// It therefore keeps four decimals.
+		// Keep four decimals. This text appears in the JSON output, which compat/shop.sh compares
+		// with the output of released versions of choir.
 		from, to := curve[at], curve[record]
 		return Improving, fmt.Sprintf("%s went from %.4f in round %d to %.4f in round %d", first.title,
 			float64(first.value(from))/1e6, from.Round, float64(first.value(to))/1e6, to.Round)
@@ -79,9 +80,9 @@ func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) 
 	return Settled, ""
 }
 
-// best computes a moving average of the metric over the given number of rounds (window). It returns
-// the best average, and the index in the curve of the last round in that average. An average is
-// skipped if its last round has no value for the metric. The index is -1 if all are skipped.
+// best returns the best moving average of the metric, where each average covers `window` rounds. It
+// also returns the index in the curve at which that average ends. Averages that end in a round
+// without the metric are skipped. The index is -1 if all are skipped.
 func (f metric) best(curve []Point, window int) (top int64, at int) {
 	at = -1
 	for end := window; end <= len(curve); end++ {

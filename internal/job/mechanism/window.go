@@ -22,9 +22,9 @@ const (
 )
 
 // MaxRunsPerRow returns the maximum number of runs of a recurring job that can read the same row.
-// The window argument is the number of days for which a row is read. The every argument is the idle
-// time between two runs, or 0 for a job that runs once. The result holds even for very short runs,
-// because k runs always span at least k-1 idle periods.
+// `window` is the number of days during which a row can be read. `every` is the idle time between
+// two runs, or 0 for a job that runs once. The result holds even for very short runs, because k
+// runs always span at least k-1 idle periods.
 func MaxRunsPerRow(window int, every time.Duration) int {
 	if window <= 0 || every <= 0 {
 		return 1

@@ -26,9 +26,9 @@ const (
 
 // addTo adds a finite value to a sum.
 func addTo(sum []int64, x float64) {
-	// This is a fast path for values with at most six decimal places and 15 digits. It gives the
-	// same result as formatting x below, because two different decimals of at most 15 digits never
-	// parse to the same float.
+	// This is a fast path for values with at most 15 digits, of which at most six are decimal
+	// places. It gives the same result as the general code below, because two different numbers of
+	// at most 15 digits never parse to the same float.
 	if n := math.Round(x * 1e6); math.Abs(n) < 1e15 && n/1e6 == x {
 		sum[fractionLimbs] += int64(n) / 1e6
 		sum[fractionLimbs-1] += int64(n) % 1e6 * 1e3
@@ -44,8 +44,8 @@ func addTo(sum []int64, x float64) {
 		digits, place = digits/int64(math.Pow10(min(-place, 18))), 0
 	}
 	sign := int64(math.Copysign(1, x))
-	// A float64 has up to 17 significant digits, and each element of sum holds nine. The digits are
-	// therefore added to as many as three elements.
+	// A float64 has up to 17 significant digits, and each element of `sum` holds nine digits. The
+	// value can therefore span up to three elements.
 	i, room := place/limbDigits, int64(math.Pow10(limbDigits-place%limbDigits))
 	sum[i] += sign * (digits % room) * (limbBase / room)
 	for digits /= room; digits > 0; digits /= limbBase {

@@ -61,9 +61,9 @@ type Metric struct {
 	Digits [3]int64
 }
 
-// Of converts the numbers that one node's trainer reported to metrics. prefix is added to their
-// names and is either TrainingPrefix or "". Numbers that exceed the limits are skipped, and their
-// names are returned in dropped.
+// Of converts the numbers that one node's trainer reported into metrics. Each name gets the given
+// prefix, which is TrainingPrefix or "". Invalid entries and those that exceed the limits are
+// skipped, and their names are returned in `dropped`.
 func Of(numbers map[string]any, prefix string, examples int) (list []Metric, dropped []string) {
 	if examples < 1 {
 		return nil, nil

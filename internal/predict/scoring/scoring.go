@@ -39,8 +39,9 @@ func Describe(m *model.Model) Model {
 }
 
 // WithTableOptions returns a copy of a release's schema that reads files the same way as a node's
-// table. The copy has the table's time zone and column aliases. Its Grow field is set to
-// FoldsAllCategories(table). No category or other value is copied from the table.
+// table. The copy has the table's time zone and column aliases. It also merges spelling variants of
+// categories if the table does (see FoldsAllCategories, which determines Schema.Grow). No category
+// or other value is copied from the table.
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
@@ -69,8 +70,8 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 
 // FoldsAllCategories reports whether a table treats spelling variants of a category as the same
 // value in every column. It returns false if a key column is a category, because key values must be
-// kept exactly as sent. The answer applies to all columns at once because a release does not record
-// which columns are keys.
+// kept exactly as sent. There is one result for the whole table, because a release does not record
+// which columns are key columns.
 func FoldsAllCategories(table *schemas.Schema) bool {
 	for i := 0; table.Grow && i < len(table.Columns); i++ {
 		if c := &table.Columns[i]; c.Key && c.Kind == schemas.Category {
@@ -119,13 +120,15 @@ type Scorer struct {
 
 // StepRows returns the number of rows that Score passes to the model at a time.
 func StepRows(m *model.Model) int {
-	// A request for the Reasons output may have at most 64 rows, so no call passes more.
+	// Pass at most 64 rows at a time, because that is the limit for requests that ask for the
+	// reasons behind each prediction.
 	const values, maxRows = 1 << 18, 64
 	return min(max(values/max(m.Network.Inputs(), m.Network.Outputs()), 1), maxRows)
 }
 
-// Score returns the predictions for rows. owned lists the items that each row's owner already has,
-// and may be nil. If rows is empty, the outputs still have their names and widths.
+// Score returns the predictions for the given rows. For each row, `owned` lists the items that the
+// row's customer already has. It may be nil. If there are no rows, the outputs still have their
+// names and widths.
 func (s Scorer) Score(q Request, rows []schemas.Row, owned [][]int32) (a Predictions, err error) {
 	step, width := StepRows(s.Model), s.Model.Network.Inputs()
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)

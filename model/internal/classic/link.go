@@ -37,13 +37,13 @@ const (
 		"),Mul(" + sumIsZero + ",%d)))"
 )
 
-// postOperators lists the operators that are supported only after a model or layer, or on
-// constants.
+// postOperators lists the ONNX post-processing operators. They are supported only if their input is
+// a constant, or the output of a model or layer.
 var postOperators = []string{"ZipMap", "Normalizer", "Sigmoid", "Softmax", "Exp", "Reciprocal",
 	"ReduceSum", "Not", "Relu", "Tanh", "Sqrt", "Sum"}
 
-// applyPostTransform returns the value of a model's scores after the transform named by its
-// post_transform attribute.
+// applyPostTransform applies a transform (NONE, SOFTMAX or LOGISTIC) to a model's raw scores. The
+// transform comes from the model's ONNX attribute post_transform.
 func applyPostTransform(s scorer, bias []float32, transform string) (value, error) {
 	form, ok := map[string]string{"NONE": scores, "SOFTMAX": softmax, "LOGISTIC": sigmoid}[transform]
 	if !ok {
@@ -111,8 +111,8 @@ func (r *graphReader) isIdentity(n *onnxfile.Node, x value) bool {
 	return n.Op == "Identity" || n.Op == "ZipMap"
 }
 
-// isRowWise reports whether a node has the settings that the recognised patterns assume, such as
-// operating on the last axis.
+// isRowWise reports whether an ONNX node has the attributes that the supported post-processing
+// patterns assume. For example, a Softmax must operate on the last axis.
 func (r *graphReader) isRowWise(n *onnxfile.Node) bool {
 	last := func(axes ...int64) bool { return len(axes) == 1 && (axes[0] == 1 || axes[0] == -1) }
 	switch n.Op {
@@ -128,9 +128,9 @@ func (r *graphReader) isRowWise(n *onnxfile.Node) bool {
 	return true
 }
 
-// link returns the name of the link function that converts the model's raw scores to logits. The
-// names are defined in package forest. If the argument is true, the model is a regression model,
-// and the link function gives the predicted values instead.
+// link returns the name of the model's link function, as defined in package forest. For a
+// classifier, that function converts raw scores to logits. For a regression model (`numbers` is
+// true), it converts them to predicted values.
 func (x value) link(numbers bool) (string, error) {
 	if x.scorer == nil {
 		return "", errors.New("the graph has no trees and no linear model; convert the whole pipeline")

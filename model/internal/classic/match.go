@@ -91,8 +91,8 @@ func (r *graphReader) recordUnmatchedKeys(f feature, texts []string, numbers []f
 }
 
 func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
-	// Skip an encoder that acts as an imputer. Its only key is the marker for missing values, and
-	// is not expected to match a category.
+	// Skip an encoder that only fills in missing values. Its single lookup key is the marker for a
+	// missing value, and is not expected to match a category.
 	if len(keys) > 1 || f.fill != "" {
 		// The error is ignored here, because it is reported when the encoder itself is imported.
 		found, _ := f.stringKeyIndices(keys, r.columns[f.column])
@@ -102,8 +102,8 @@ func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
 	}
 }
 
-// recordUnmatchedNumbers records mismatches for numeric keys. It does nothing if the keys are
-// indices into the schema's category list.
+// recordUnmatchedNumbers is like recordUnmatched, for an encoder whose lookup keys are numbers. It
+// does nothing if those numbers are merely indices into the schema's list of categories.
 func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 	c := r.columns[f.column]
 	if len(keys) < 2 || c.Numbers == nil && !keysAreCategories(keys, f, c) {
@@ -117,10 +117,12 @@ func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 		func(key string) bool { return key == "NaN" })
 }
 
-// recordUnmatched records the encoder keys that match none of the column's categories, and the
-// categories that match no key. Only the first mismatch report for each column is kept. found[i] is
-// the index of the key that matches category i, and the last element is the index of the key for
-// missing values.
+// recordUnmatched records the mismatches between an encoder's lookup keys and a column's
+// categories: keys without a category, and categories without a key. Only the first report for each
+// column is kept.
+//
+// found[i] is the index of the key that matches category i. The last element of `found` is the
+// index of the key for missing values.
 func (r *graphReader) recordUnmatched(
 	c Column, keys []string, found []int, isGap func(string) bool,
 ) {

@@ -46,9 +46,10 @@ type External struct {
 }
 
 // partition classifies the tensors as frozen, personal (trained by each node for itself) or trained
-// by the federation. It returns the values of the last group. The last two arguments hold the name
-// patterns of the personal and frozen tensors. A tensor that is marked in the untrained map is also
-// frozen, unless it matches a personal pattern.
+// by the federation. It returns the values of the tensors that the federation trains.
+//
+// `personal` and `frozen` hold patterns for tensor names. A tensor listed in `untrained` is also
+// frozen, unless it matches a pattern in `personal`.
 func (e *External) partition(
 	all []safetensors.Tensor, tied tiedTensors, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {
@@ -111,8 +112,8 @@ func checkPatterns(
 }
 
 // CheckFinite returns an error if params contains a NaN or an infinity. The error names the tensor
-// that holds the first such value. params may be a part of the model's parameters, in which case
-// the first argument is the offset at which that part starts.
+// that holds the first such value. `at` is the offset of params within all of the model's
+// parameters.
 func (e *External) CheckFinite(at int, params []float32) error {
 	i := flat.IndexNonFinite(params)
 	if i < 0 {

@@ -77,8 +77,9 @@ func (c *call) batchAxisIn(v value, list []int64) int {
 	return slices.Index(list, -1)
 }
 
-// shuffled adds a shuffle layer if v is an image whose channels have been shuffled. Without the
-// shuffle layer, selecting half of the shuffled channels later would take several layers.
+// shuffled adds a channel shuffle layer if v is an image whose channels have been shuffled. With
+// this layer, a later operator can select half of the shuffled channels without needing several
+// layers.
 func (b *builder) shuffled(v value) (value, error) {
 	l := v.layer
 	if len(v.shape) != 4 || len(l.shape) != 3 || v.shape[1] != l.channels() ||

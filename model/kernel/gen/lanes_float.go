@@ -93,8 +93,8 @@ var laneExp = `
 `
 
 // horner returns the steps that evaluate a polynomial at x. The coefficients are ordered highest
-// power first. FMLA would not be faster, because it overwrites the coefficient, which would have to
-// be copied first.
+// power first. The fused multiply-add instruction (FMLA) would not be faster: it overwrites its
+// addend, so each coefficient would have to be copied first.
 func horner(dst, x string, coefficients []float64) string {
 	var steps strings.Builder
 	from := fmt.Sprint("#", coefficients[0])

@@ -78,8 +78,8 @@ func decodeClaim(b []byte) *audit.Succeeded {
 	return r
 }
 
-// checkFinal returns an error unless the statement is the signed final ledger of a node that has
-// retired in favour of successor.
+// checkFinal returns an error unless the statement is a retired node's signed final ledger, and
+// names the given node as its successor.
 func (s statement) checkFinal(cluster, successor string) error {
 	switch {
 	case s.final == nil:

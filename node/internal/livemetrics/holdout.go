@@ -11,9 +11,10 @@ import (
 
 const laterDays = 30
 
-// Later compares a node's models on the rows that arrived in the last 30 days. A model is evaluated
-// only on rows that arrived after the model did, so none of these rows was used to train or select
-// it. Shared, Alone and Personal are the metrics of the federated, local and personal models.
+// Later holds a comparison of a node's models on the rows that arrived in the last 30 days. Each
+// model is evaluated only on rows that are newer than the model, and so were not used to train or
+// select it. The fields `Shared`, `Alone` and `Personal` hold the metrics of the federated, local
+// and personal models.
 type Later struct {
 	Figure   string   `json:"figure"` // name of the metric, such as AUC
 	Rows     int64    `json:"rows"`
@@ -34,8 +35,8 @@ func (w *Monitor) Later(name string) *Later {
 	if len(periods) == 0 {
 		return nil
 	}
-	// Decide which kinds of models to compare. A stopped node has no models loaded, so the default
-	// is the kinds that were evaluated most recently.
+	// Compare the kinds of models (local, personal) that the node has loaded. A stopped node has
+	// none loaded, so fall back to the kinds that were evaluated most recently.
 	wanted := periods[len(periods)-1].models()
 	if m := w.served(name); m != nil {
 		wanted = models{w.Evaluator.PersonalModel(m) != nil, w.Evaluator.LocalModel(m) != nil}

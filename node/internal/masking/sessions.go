@@ -69,8 +69,8 @@ type Sessions struct {
 	spawn func(s *session, steps func(context.Context) error)
 	// spawnSetup runs the key exchange for a future round in a new goroutine. Start sets it.
 	spawnSetup func(a *nextSetup, steps func(context.Context) error)
-	// claimed is the key exchange that was performed in advance for the current task, or nil. Claim
-	// sets it, and Begin passes it to the new session.
+	// claimed is the key exchange that was performed in advance for the current task, or nil.
+	// Sessions.Claim sets this field, and Sessions.Begin passes it to the new session.
 	claimed *nextSetup
 	// uploads wakes AwaitUpload when a task is added to the upload queue.
 	uploads chan struct{}
@@ -80,9 +80,10 @@ type Sessions struct {
 	// setups holds the key exchanges that were started for a future masked round and are not in use
 	// yet, keyed by job name.
 	setups map[string]*nextSetup
-	// changed lists the jobs for which the node has stopped exchanging keys in advance, because its
-	// announced weight or evaluation status changed between rounds. It maps each job name to the
-	// values of the latest round. See isStable.
+	// changed holds the jobs for which the node has stopped exchanging keys in advance. That
+	// happens if the values that the node announces (its weight, and whether it evaluated the
+	// model) change between rounds. Each job's name maps to the values of its latest round. See
+	// isStable.
 	changed map[string]announcement
 	// waiting is the upload queue. It holds the tasks whose masked payloads are ready, at most one
 	// per job.
@@ -98,9 +99,9 @@ func New(deps Deps) *Sessions {
 		setups: map[string]*nextSetup{}, changed: map[string]announcement{}, wake: func() {}}
 }
 
-// Start allows sessions to run until ctx is done or stop is called. The stop function waits for all
-// sessions to end. Start also resumes any session that had saved its secret shares for unmasking
-// before the node restarted.
+// Start allows sessions to run until ctx is done or the returned function is called. That function
+// waits for all sessions to end. Start also resumes the sessions that a restart interrupted after
+// they had saved their secret shares for unmasking.
 func (all *Sessions) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -145,8 +146,8 @@ func (all *Sessions) locked(f func()) {
 var errReplaced = errors.New("a later attempt has started")
 
 // Admit returns an error if the node may not start a session for the given attempt. If the job
-// still has a session for an earlier attempt, Admit ends it and erases its saved secret shares.
-// Otherwise those shares could be used to unmask a second sum of the same round.
+// still has a session for an earlier attempt, Admit ends that session and erases its saved secret
+// shares. This prevents the shares from being used to unmask a second sum of the same round.
 func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	var old *session
 	var running int
@@ -185,13 +186,14 @@ type Round struct {
 	Attempt uint32 `json:"attempt"`
 	Step    string `json:"step"` // keys, shares, input, confirm, unmask or probe
 	// Among is the number of nodes whose masks hide the update, including this node. It is 0 until
-	// the node has exchanged secret shares with its group, and after a restart.
+	// the node has exchanged secret shares with its group. It is also 0 after a restart.
 	Among int `json:"among,omitempty"`
 	// Threshold is the minimum number of updates that a sum must contain to be unmasked. It is 0 if
-	// Among is 0.
+	// the `Among` field is 0.
 	Threshold int `json:"threshold,omitempty"`
-	// Share is the largest fraction of an unmasked sum's weight that could come from this node. The
-	// weight of colluders is not counted. It is 0 if Among is 0.
+	// Share is the largest fraction that this node could contribute to the total weight of an
+	// unmasked sum. The total excludes the weight of colluders. Share is 0 if the `Among` field is
+	// 0.
 	Share float64 `json:"share,omitempty"`
 }
 

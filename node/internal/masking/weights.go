@@ -59,10 +59,9 @@ func (r *Records) Weight(of WeightKey, rows int64) int64 {
 	return nextWeight(r.weights(), of, rows, false)
 }
 
-// weights returns the rounded row counts that the node has published as its weights, or nil if
-// their file is damaged. In that case the node rounds its row counts from scratch. A weight may
-// then fall once, by up to half, to the current rounded count. That reveals too little to justify
-// declining all jobs.
+// weights returns the weights (rounded row counts) that the node has published. It returns nil if
+// their file is damaged, and the node then computes its weights afresh. A weight may therefore drop
+// once, by up to half. Such a drop reveals so little that the node does not need to decline jobs.
 func (r *Records) weights() (all []publicWeight) {
 	body, err := r.load(filepath.Join(r.dir, weightsFile))
 	if err != nil || json.Unmarshal(body, &all) != nil {
@@ -71,11 +70,12 @@ func (r *Records) weights() (all []publicWeight) {
 	return all
 }
 
-// nextWeight returns the rounded row count to publish as the node's weight, given the weights that
-// it has published before. If there is no earlier weight for this schema, nextWeight reuses a
-// weight of the same table that still suits the row count. Otherwise coordinators could learn more
-// about the row count by submitting jobs with new schemas, each of which would be rounded
-// separately.
+// nextWeight returns the weight (a rounded row count) that the node should publish, given the
+// weights that it has published before.
+//
+// For a new schema, it reuses an earlier weight of the same table if that weight is still valid for
+// the row count. Rounding separately for each schema would let coordinators narrow down the row
+// count by submitting jobs with new schemas.
 func nextWeight(all []publicWeight, of WeightKey, rows int64, atLeast bool) int64 {
 	i := slices.IndexFunc(all, func(p publicWeight) bool { return p.WeightKey == of })
 	if i < 0 {

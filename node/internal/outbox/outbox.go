@@ -44,9 +44,9 @@ type Observer struct {
 	Refused func(r audit.Refusal)
 }
 
-// Outbox sends updates and records their outcomes. It is safe for concurrent use, except for
-// Record, Resume and HasUnacked. Only the goroutine that runs the current task may use those three,
-// or the polling goroutine while no task is running.
+// Outbox sends updates and records their outcomes. It is safe for concurrent use, except for the
+// methods Record and Resume and the field HasUnacked. While a task is running, only the task's
+// goroutine may use those three. At other times, only the polling goroutine may use them.
 type Outbox struct {
 	Spool   *Spool
 	Journal *Journal

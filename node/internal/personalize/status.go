@@ -17,8 +17,8 @@ type Status struct {
 	Rows int       `json:"rows"`
 	Time time.Time `json:"time,omitzero"` // when the personal model was trained
 	Why  string    `json:"why,omitempty"` // why the federated model is served instead
-	// Due is true if training is in progress, or is waiting for a round to finish or for the node's
-	// training hours.
+	// Due is true if the personal model is being trained or is waiting to be trained. Training may
+	// have to wait until a round finishes or the node's training hours begin.
 	Due bool `json:"due,omitempty"`
 }
 

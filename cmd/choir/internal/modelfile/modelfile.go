@@ -24,15 +24,15 @@ const Suffix = ".safetensors"
 // architecture.
 func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImported(name) }
 
-// Read reads a model file that choir train, choir model pull or choir model export wrote, or
-// imports a model from another program. For a network without a schema, Read infers the variant
-// from the weights. It prints any warnings to the given writer.
+// Read reads a model file written by `choir train`, `choir model pull` or `choir model export`. It
+// also imports models from other programs. If the model has no schema, Read infers its variant from
+// the weights. Any warnings are printed to the given writer.
 func Read(path string, warnings io.Writer) (*model.Model, error) {
 	return ReadWith(path, &encoderloader.Files{}, warnings)
 }
 
 // ReadWith is like Read, but also extracts the text encoders that are embedded in the model file
-// and adds them to the files argument.
+// and adds them to `files`.
 func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*model.Model, error) {
 	if IsImported(path) {
 		return readONNX(path, model.ONNXSource{Warn: warnTo(warnings, path)})

@@ -112,8 +112,8 @@ const (
 		"康易乔赖文施洪季倪葛章鲁岳翟殷詹耿关兰焦俞左柳甘祝包宁尚符舒阮柯纪梅童凌毕单裴霍涂苗盛曲翁冉骆蓝游辛靳管柴蒙" +
 		"鲍华喻祁蒲房滕屈饶牟艾穆卓古吉缪简项连芦褚娄窦戚岑景党宫费卜冷晏席卫柏宗瞿桂佟臧闵苟邬卞姬仇栾隋刁巫寇桑郎甄" +
 		"傅萧卢诸司張劉陳楊黃趙吳孫馬羅鄭謝許韓鄧馮蕭葉蘇呂盧賴佐鈴渡伊山小加松井木斎김이박최정강조윤장임한오서신권황안송류홍"
-	// easternThings holds characters that end Chinese, Japanese and Korean words for places,
-	// colours and classes. Such words often start like a family name, so the last character is
-	// needed to distinguish them from people's names.
+	// easternThings holds the final characters of Chinese, Japanese and Korean words for places,
+	// colours and categories. Such words often start with the same character as a family name.
+	// Their last character distinguishes them from people's names.
 	easternThings = "省市区县镇村州店色类型级品装机器卡部시구동군"
 )

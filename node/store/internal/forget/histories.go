@@ -7,10 +7,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Histories removes traces of deleted rows from other rows. A row can have a history column, which
-// lists ids from earlier rows, so a deleted row's id can survive there. The table stores each
-// history as it arrived in the row's file or prediction request. Clearing a history loses no other
-// information, because readers rebuild histories from the remaining rows.
+// Histories removes traces of deleted rows from other rows. A history column lists ids from earlier
+// rows, so an id from a deleted row can survive there. The table stores these lists exactly as they
+// arrived in a file or prediction request. They can safely be cleared, because readers rebuild them
+// from the remaining rows.
 type Histories struct{ columns []history }
 
 // history is a sequence column that lists ids from earlier rows of the same group.
@@ -19,7 +19,8 @@ type history struct {
 	// by is the index within a row of the column that groups the rows (Column.By). Rows with the
 	// same value in that column contribute to the same history.
 	by int
-	// noted holds the values of the grouping column for which a row was removed.
+	// noted holds the groups from which a row was removed. A group is identified by its value in
+	// the grouping column (Column.By).
 	noted map[float64]bool
 }
 
@@ -34,16 +35,16 @@ func HistoriesOf(s *schemas.Schema) *Histories {
 	return h
 }
 
-// SharesHistories reports whether, in the schema s, a row's history column can list ids from the
-// rows of a different row owner.
+// SharesHistories reports whether the schema has a history column that can mix ids from the rows of
+// different customers.
 func SharesHistories(s *schemas.Schema) bool {
 	owners := OwnersOf(s)
 	return slices.ContainsFunc(s.Columns,
 		func(c schemas.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
 }
 
-// Note records that the given row is being removed, so that Blank clears the histories that may
-// contain its id.
+// Note records that the given row is being removed. Histories.Blank will then clear the histories
+// that may contain an id from this row.
 func (h *Histories) Note(row schemas.Row) {
 	for _, c := range h.columns {
 		if !math.IsNaN(row[c.by]) {
@@ -59,8 +60,8 @@ func (h *Histories) Empty(row schemas.Row) {
 	}
 }
 
-// Blank clears each history column of the row that may contain an id from a removed row. Removed
-// rows must first be passed to Note. Blank reports whether it changed the row.
+// Blank clears each history column of the row that may contain an id from a removed row. It reports
+// whether it changed the row. First call Histories.Note for every removed row.
 func (h *Histories) Blank(row schemas.Row) (changed bool) {
 	for _, c := range h.columns {
 		if row[c.to-1] != 0 && c.noted[row[c.by]] {

@@ -25,9 +25,9 @@ func restoreLostRows(
 	return r, added, err
 }
 
-// appendLostRows copies rows from the file back into an earlier import (old) that lost them to
-// damage. The "has" callback reports whether that import still contains row n of the file. The
-// "lacks" argument is the number of the file's rows that the import does not contain.
+// appendLostRows restores rows that an earlier import (`old`) lost to damage, by copying them from
+// the file. `has(n)` reports whether that import still contains row n of the file. `lacks` is the
+// number of the file's rows that are missing from the import.
 func appendLostRows(
 	tx *table.Tx, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
 ) (*engine.ImportRecord, error) {
@@ -53,9 +53,9 @@ func appendLostRows(
 }
 
 // findSurvivors compares incoming rows with an import that has lost rows to damage. It reports for
-// each incoming row whether the import still contains it, and returns the number of rows that are
-// missing. The rows argument is the number of incoming rows, and the predicate selects the stored
-// rows to compare.
+// each incoming row whether the import still contains it, and returns the number of missing rows.
+// `rows` is the number of incoming rows. Only stored rows that satisfy the predicate `counts` are
+// compared.
 func findSurvivors(
 	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord,
 	counts table.Predicate,
@@ -96,9 +96,9 @@ func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err er
 	return tx.Commit()
 }
 
-// addLost implements restoreLostRows for a table without a key. It recognises the batch's stored
-// rows by their arrival time. That is the time recorded with the batch's idempotency token, or one
-// second earlier. Restored rows get their original split and arrival time.
+// addLost implements restoreLostRows for a table without key columns. It finds the batch's stored
+// rows by their arrival time, which equals the time recorded with the batch's idempotency token or
+// is one second earlier. Restored rows get their original split and arrival time.
 func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 	own := b.findImport(tx)
 	if own == nil || own.Lost == 0 {

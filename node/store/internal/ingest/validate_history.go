@@ -11,8 +11,10 @@ import (
 )
 
 // Data validation compares each new file with a sample of the table's newest rows. These constants
-// limit that sample. It is read again for each file, so the table stores no summary that could
-// remain after a row is destroyed. Tables from older versions of choir also need no migration.
+// limit the size of that sample.
+//
+// The sample is read again for each file. A stored summary could outlive the rows that it
+// describes, and would require migrating tables from older versions of choir.
 const (
 	// historyImports is the number of recent imports to sample. It covers about a month of nightly
 	// imports.
@@ -83,11 +85,13 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	return all
 }
 
-// sampleBlocks chooses the blocks with which validation compares new rows, and returns them by
-// import ID. It samples the newest imports. The sample is spread over all rows of an import,
-// because a file may be sorted. Batch and feedback imports keep growing, so only their newest rows
-// are used. If the node owner has confirmed that a sampled import's unusual values are correct, its
-// last block is always included.
+// sampleBlocks chooses a sample of blocks from the newest imports, and returns them by import ID.
+// Validation compares new rows with this sample.
+//
+// The sample is spread over all rows of an import, because a file may be sorted. Imports that
+// collect batches or feedback keep growing, so only their newest rows are used. If the node owner
+// has confirmed the unusual values in a sampled import, that import's last block is always
+// included.
 func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 	of := map[string][]*engine.Block{}
 	for _, b := range st.Blocks {
@@ -109,8 +113,9 @@ func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 		}
 		newest = append(newest, r)
 	}
-	// Sample every nth block. The step limits the number of blocks as well as the number of rows,
-	// because a block of wide rows holds fewer rows but takes as long to read.
+	// Sample blocks at regular intervals. The interval limits the number of sampled blocks as well
+	// as the number of sampled rows. Both limits are needed, because a block of wide rows holds
+	// fewer rows but takes just as long to read.
 	every := max(1, rows/historyRows, blocks/(2*historyImports))
 	sample, n := map[string][]*engine.Block{}, 0
 	for _, r := range newest {

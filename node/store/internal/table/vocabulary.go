@@ -12,15 +12,15 @@ import (
 // errAllUsed stops the search for unused vocabulary entries early.
 var errAllUsed = errors.New("all vocabulary entries are in use")
 
-// PruneVocabulary replaces the vocabulary entries that no stored row uses with placeholders,
-// because an entry may be a person's name. It replaces only entries that imported rows added, and
-// not those that a user set in the schema.
+// PruneVocabulary replaces unused vocabulary entries with placeholders, because an entry may be a
+// person's name. An entry is unused if no stored row refers to it. Entries that a user listed in
+// the schema are never replaced.
 //
-// The remaining categories keep their numbers, so no row needs to change. For the same reason, an
-// older schema that a repair recovers still reads the rows correctly.
+// The remaining categories keep their numbers, so no row needs to change. The rows also stay
+// readable if a repair falls back to an older schema.
 //
-// Nothing is pruned if a block is unreadable. A table whose schema does not set Grow is never
-// pruned, because its vocabulary determines which files and jobs it accepts.
+// Nothing is pruned if a block is unreadable. A table is never pruned unless it sets Schema.Grow,
+// because a fixed vocabulary determines which files and jobs the table accepts.
 func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	var d Declared
 	if b, _ := tx.Value(declaredName); !tx.Schema().Grow || json.Unmarshal(b, &d) != nil ||

@@ -59,8 +59,8 @@ func (c *repairCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			err = errors.Join(err, fmt.Errorf("repair table %s: %s", r.Table, r.Failed))
 		}
 	}
-	// Blocked describes damage outside the tables. It is the same in every table's result, so
-	// checking the first result is enough.
+	// The `Blocked` field describes damage outside the tables. It is the same in every table's
+	// result, so checking the first result is enough.
 	if len(all) > 0 && all[0].Blocked != "" {
 		err = errors.Join(err, fmt.Errorf("this damage cannot be repaired: %s", all[0].Blocked))
 	}

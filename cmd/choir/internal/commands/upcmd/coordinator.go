@@ -29,8 +29,8 @@ const pollInterval = 100 * time.Millisecond
 const removedFormat = "coordinator %s was removed from the cluster; the nodes use the remaining " +
 	"coordinators"
 
-// startCoordinator creates the federation if it does not exist, and starts its coordinator. The
-// address argument is the value of --address, and the at argument is the value of --listen.
+// startCoordinator creates the federation if it does not exist, and starts its coordinator.
+// `address` and `at` are the values of the flags --address and --listen.
 func (d *deployment) startCoordinator(ctx context.Context, address, at string) error {
 	if err := d.writeCoordinatorConfig(); err != nil {
 		return err
@@ -103,9 +103,9 @@ func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener,
 }
 
 // dialLocally sets d.dial so that the components in this process connect directly to the
-// coordinator's listener. This applies to the coordinator's current address and to all its past
-// addresses. The components therefore keep working after an address change, and need neither DNS
-// nor a proxy.
+// coordinator's listener. They do so whenever they dial the coordinator's current address or any of
+// its past addresses. They therefore keep working after an address change, and need neither DNS nor
+// a proxy.
 func (d *deployment) dialLocally(was, address string, listens net.Addr) {
 	d.address = address
 	known := append(slices.Clone(d.state.Addresses), was, address)
@@ -144,9 +144,9 @@ func (d *deployment) finishAddressChange(
 	if err != nil {
 		return err
 	}
-	// The address can change only if the federation has a single coordinator. Otherwise the
-	// coordinator refuses to start, but another coordinator may have responded to operatorClient
-	// before that failure was noticed. Check the condition here too.
+	// A coordinator refuses to start at a new address if the federation has other coordinators.
+	// That failure can go unnoticed if one of the others has responded to operatorClient, so repeat
+	// the check here.
 	if len(f.Addresses) > 1 && cfg.Address != was {
 		return fmt.Errorf("coordinator %s cannot move to %s; the address can change only if the "+
 			"federation has a single coordinator", cfg.Name, cfg.Address)

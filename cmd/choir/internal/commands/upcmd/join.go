@@ -232,8 +232,8 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	return err
 }
 
-// dialect returns the invitation's format options (d) without those that the user has also set with
-// a flag. For the cleared options, the node's table saves the flags' values on the first import.
+// dialect returns the invitation's format options (d), after clearing those that the user has
+// overridden with flags. The node's table saves the values of these flags on the first import.
 func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""

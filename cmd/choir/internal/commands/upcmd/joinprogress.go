@@ -80,8 +80,8 @@ func (m *member) openLog() (*slog.Logger, error) {
 	return slog.New(slog.NewMultiHandler(log.Handler(), warnings)), nil
 }
 
-// observer returns callbacks that print the node's progress. The started channel is closed once the
-// node is running.
+// observer returns callbacks that print the node's progress. The channel `started` is closed once
+// the node is running.
 func (m *member) observer(started chan<- struct{}, now func() time.Time) node.Observer {
 	return node.Observer{
 		Started: func() {
