@@ -102,9 +102,9 @@ type Coordinator struct {
 	attester     *attester
 	roster       atomic.Pointer[signedRoster] // newest roster signed by a majority
 	rosterOffers rosterOffers
-	// laterRestore is true once a node has rejected this federation's last restore from a backup,
-	// because the node has seen a restore with the same or a higher number. The flag ensures that
-	// the warning about this is logged only once.
+	// laterRestore ensures that a warning about a rejected restore is logged only once. A node
+	// rejects the federation's last restore from a backup if it has already seen another restore
+	// with the same or a higher number.
 	laterRestore atomic.Bool
 
 	// Components that track nodes and run training rounds.

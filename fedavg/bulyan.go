@@ -8,7 +8,7 @@ import "choir.example/model/kernel"
 // remain for Krum's n-f-2 neighbours, it uses one neighbour. If values are equally close to the
 // median, it prefers the smaller ones. Weights are ignored.
 type Bulyan struct {
-	F int // number of Byzantine nodes to tolerate; requires n ≥ 4f+3
+	F int // number of Byzantine nodes to tolerate; there must be at least 4F+3 updates
 }
 
 // Check implements Rule.
@@ -33,8 +33,8 @@ func (r Bulyan) Combine(c *Combination) error {
 	return nil
 }
 
-// meanAroundMedian averages, for each coordinate, the values that are closest to the median, and
-// writes the results to out. The count argument is the number of values to average.
+// meanAroundMedian averages, for each coordinate, the `count` values that are closest to the
+// median. It writes the results to `out`.
 //
 // After sorting, these values form a contiguous window. The window starts at the smallest values,
 // and slides up as long as the entering value is closer to the median than the leaving one. Several
@@ -45,8 +45,8 @@ func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 	forEachTile(vectors, func(at, lanes int, tile []int32) {
 		network.Sort(tile)
 		row := func(i int) *[kernel.Lanes]int32 { return (*[kernel.Lanes]int32)(tile[i*kernel.Lanes:]) }
-		// For each coordinate, sum is the total of the values in the sliding window, and twice is
-		// two times the median. Doubling the median keeps it an integer.
+		// For each coordinate, `sum` is the total of the values in the sliding window, and `twice`
+		// is the median times 2. Doubling the median keeps it an integer.
 		var sum, twice [kernel.Lanes]int64
 		kernel.AddRows(&twice, row((n - 1) / 2)[:])
 		kernel.AddRows(&twice, row(n / 2)[:])
@@ -55,8 +55,8 @@ func meanAroundMedian(vectors [][]int32, count int, out []float64) {
 			outgoing, incoming := row(i), row(i+count)
 			for l := range sum {
 				x, y := int64(outgoing[l]), int64(incoming[l])
-				// closer is a bit mask. It is all ones if the incoming value y is closer to the
-				// median than the outgoing value x, and zero otherwise.
+				// This bit mask is all ones if the value that enters the window (y) is closer to
+				// the median than the value that leaves it (x). Otherwise it is zero.
 				closer := (x + y - twice[l]) >> 63
 				sum[l] += (y - x) & closer
 			}

@@ -42,7 +42,7 @@ func readBlocks[T int32 | int64](r *canon.Reader, dst []T) {
 	}
 }
 
-// writePadding pads a payload with zeros to its size class.
+// writePadding pads a payload with zeros to the next allowed length (see entropy.PaddedSize).
 func writePadding(w *canon.Writer) {
 	w.Buf = append(w.Buf, make([]byte, entropy.PaddedSize(len(w.Buf))-len(w.Buf))...)
 }

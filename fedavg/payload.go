@@ -121,16 +121,18 @@ func (p *Payload) Encode() []byte {
 	return w.Buf
 }
 
-// DecodePayload decodes a payload written by Encode. It accepts only the canonical encoding. The
-// exceptions are bit-packed and entropy-coded payloads (Bits and Coded), in which the same integers
-// have several valid encodings. It rejects lengths that exceed what b can hold. The result shares
-// no memory with b. DecodePayload does not validate the shape, so call Check on the result.
+// DecodePayload decodes a payload written by Encode. It rejects lengths that exceed what b can
+// hold. It also rejects non-canonical encodings, except that bit-packed and entropy-coded integers
+// have several valid encodings.
+//
+// The result shares no memory with b. DecodePayload does not validate the shape, so call Check on
+// the result.
 func DecodePayload(b []byte) (*Payload, error) {
 	return decodePayload(b, decodeLimits{maxCoordinates, maxCoordinates, MaxParts})
 }
 
-// Decode is like DecodePayload, but for untrusted input. It allocates no more memory for sparse,
-// packed and entropy-coded integers than the shape requires.
+// Decode is like DecodePayload, but for untrusted input. Sparse, packed and entropy-coded integers
+// can expand greatly when decoded, so Decode limits their number to what the shape needs.
 func (s Shape) Decode(b []byte) (*Payload, error) { return decodePayload(b, s.decodeLimits()) }
 
 // decodeLimits limits the decoded size of a payload in formats where a few bytes can expand to many
@@ -174,8 +176,8 @@ func readPayload(
 	return p, nil
 }
 
-// These are the numbers of buffer bytes to reserve for the fields before and after the vectors when
-// a payload or sum is encoded. Those fields rarely need more.
+// When a payload or sum is encoded, these numbers of bytes are reserved for the fields before and
+// after its vectors. Those fields rarely need more.
 const (
 	prefixBytes = 512
 	suffixBytes = 16 << 10

@@ -50,9 +50,9 @@ func bankingBuiltins() []Builtin {
 }
 
 // reddiBuiltins returns experiments that compare server optimisers under label skew (Reddi et al.
-// 2021). The paper's results are for other tasks, so the accuracies are not comparable. Only the
-// ranking of the optimisers should match, and how it depends on the client and server learning
-// rates.
+// 2021). The paper uses other tasks, so its accuracies are not comparable. Only two results should
+// match the paper: the ranking of the optimisers, and the effect of the client and server learning
+// rates on that ranking.
 func reddiBuiltins() (all []Builtin) {
 	servers := []fedavg.StrategySettings{
 		{Name: "fedavg", ServerRate: 1}, {Name: "fedavgm", Momentum: .9},
@@ -64,9 +64,9 @@ func reddiBuiltins() (all []Builtin) {
 		data         string
 		architecture model.Architecture
 		alpha, rate  float64
-		// momentum is the server learning rate to use with FedAvgM (FedAvg with server momentum).
-		// FedAvgM needs its own rate because a momentum of 0.9 makes its steps up to ten times as
-		// large as FedAvg's.
+		// Despite its name, this is a server learning rate: the one for FedAvgM (FedAvg with server
+		// momentum). FedAvgM needs its own rate, because a momentum of 0.9 makes its steps up to
+		// ten times as large as FedAvg's.
 		momentum float64
 	}{
 		{"fmnist", "Fashion-MNIST, Dirichlet 0.1", "fashion-mnist", model.Architecture{Name: "mlp"}, .1,

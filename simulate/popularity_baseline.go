@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// popularHitRate returns the HR@10 of a baseline that recommends the items that occur most often as
-// training labels. Like a real recommender, the baseline does not recommend items that the customer
-// already has. The last argument lists those items for each test example, and may be nil.
+// popularHitRate returns the HR@10 of a baseline that recommends the most frequent training labels.
+// Like a real recommender, the baseline does not recommend items that the customer already has. The
+// optional argument `has` lists those items for each test example.
 func popularHitRate(train, test []float32, has [][]int32) float64 {
 	counts := map[int32]int{}
 	for _, y := range train {

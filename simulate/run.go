@@ -35,7 +35,7 @@ type Fidelity string
 
 // Values of Fidelity.
 const (
-	Math Fidelity = "math" // calls the training and aggregation code directly
+	Math Fidelity = "math" // runs the algorithms without real coordinators or nodes
 	// System runs real coordinators and nodes, with replication, encrypted updates and an audit
 	// log.
 	System Fidelity = "system"
@@ -49,15 +49,15 @@ type RunConfig struct {
 	Loader   *dataset.Loader // loads data sets and may be shared between runs; nil means a new Loader
 	Progress func(Point)     // called after each round, on Run's goroutine; may be nil
 
-	// Model receives the released round's model as a safetensors file, unless the run fails. It may
-	// be nil.
+	// Model is an optional callback that receives the released model as a safetensors file. It is
+	// not called if the run fails.
 	Model func(file []byte) error
 
 	// Stage is called on Run's goroutine before each setup stage, such as reading data, and before
 	// the first round. It may be nil.
 	Stage func(what string)
 
-	Coordinators int          // number of coordinators with the System fidelity; 0 means 1
+	Coordinators int          // number of coordinators (System fidelity only); 0 means 1
 	Log          *slog.Logger // logger for coordinators and nodes; nil discards their logs
 	// Now is the wall clock for the certificates of coordinators and nodes. It must be safe for
 	// concurrent use. If it is nil, time.Now is used.
@@ -74,8 +74,9 @@ type RunConfig struct {
 	// Start is the snapshot to resume from. If it is nil, the run starts with the first round. To
 	// resume with the System fidelity, Dir must contain the run's coordinators and nodes.
 	Start *Snapshot
-	// Keep receives a snapshot after each round except the last. The snapshot is valid only until
-	// Keep returns. Keep may be nil. With the System fidelity, it is called only if Dir is set.
+	// Keep is an optional callback that receives a snapshot after each round except the last. The
+	// snapshot is valid only during the call. With the System fidelity, the callback is called only
+	// if Dir is set.
 	Keep func(*Snapshot) error
 }
 

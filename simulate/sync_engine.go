@@ -62,8 +62,8 @@ type syncEngine struct {
 	trial   *trial
 	workers []*worker
 	global  []float32
-	// shadow is the approximation of the global model that nodes train from. It is nil if they
-	// train from the exact global model.
+	// Nodes train from this approximation of the global model. It is nil if they train from the
+	// exact global model.
 	shadow       []float32
 	state        [][]float32    // state that the strategy keeps on the coordinators between rounds
 	steps        []int32        // step sizes of the next round's adaptive quantisation grid
@@ -129,8 +129,8 @@ type mathRound struct {
 	// is void; see stageStates.
 	stagedStates    *clientStates
 	caches          []fedavg.Cache
-	next            atomic.Int64 // index of the next node to train, in the sampled slice
-	errs            []error      // error of each node, in the order of the sampled slice
+	next            atomic.Int64 // index in `sampled` of the next node to train
+	errs            []error      // each node's error, in the same order as `sampled`
 	updates         []fedavg.Named
 	needsAllUpdates bool // if true, workers keep each update instead of summing them
 
@@ -227,8 +227,8 @@ type worker struct {
 	program *trainer.Program // trainer process of an external model; nil for other models
 	sum     *fedavg.Sum
 	x, y    []float32
-	// source supplies the training examples instead of x and y if features are computed for one
-	// batch at a time.
+	// If features are computed one batch at a time, the training examples come from this source
+	// instead of from x and y.
 	source model.Source
 }
 
@@ -298,7 +298,7 @@ func (m *clientStates) get(node int) [][]float32 {
 	return m.byNode[node]
 }
 
-// put stores a copy of the strategy's state on a node. It is called for nodes whose updates are
+// put saves a copy of one node's strategy state. It is called for nodes whose updates are
 // aggregated.
 func (m *clientStates) put(node int, memory [][]float32) {
 	if len(memory) == 0 {

@@ -22,9 +22,9 @@ type Best struct {
 	Evaluation Evaluation // the model's evaluation, with the histograms removed to save space
 	Worse      uint32     // number of consecutive later rounds without an improvement
 
-	// Rarest and Since are set only for jobs with the min_gain early-stopping setting. Rarest is
-	// the number of evaluated examples that belong to the less frequent class. Since is the last
-	// round before the job was continued or retrained; early stopping considers only later rounds.
+	// The next two fields are set only for jobs with the min_gain early-stopping setting. `Rarest`
+	// is the number of evaluated examples in the less frequent class. `Since` is the last round
+	// before the job was continued or retrained; early stopping considers only later rounds.
 	Rarest int64  `json:",omitempty"`
 	Since  uint64 `json:",omitempty"`
 
@@ -57,8 +57,8 @@ func (e *Evaluation) point(labelTask task.Task, round uint64) stopping.Point {
 func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
 	made := uint64(0)
 	for _, r := range j.trainingRounds() {
-		// Each round evaluates the previous round's model, so the first round adds no point.
-		// Neither does a masked round in which too few fixed sets sent an evaluation.
+		// Each round evaluates the previous round's model, so the first round adds no point to the
+		// curve. A masked round also adds no point if too few fixed sets sent an evaluation.
 		if made > 0 && (r.Masks == nil || !r.Masks.Blind) {
 			points = append(points, r.Evaluation[0].point(labelTask, made))
 		}
@@ -93,8 +93,8 @@ func comparesRounds(spec *choirv1.JobSpec) bool {
 // evaluated with the best earlier model, and updates j.Best. It uses only integers from the Raft
 // log, so all replicas reach the same result.
 func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetEvaluation) {
-	// Skip the comparison if the job does not track its best round. Also skip a run's first round:
-	// it evaluates the model that the run started from, which is not a result of this run.
+	// Skip the comparison if the job does not track its best round. Also skip it in a run's first
+	// round. That round evaluates the run's starting model, which the run did not produce.
 	if !comparesRounds(spec) || j.Trained <= j.Began || r.Model == j.Served || r.Model == j.From {
 		return
 	}
@@ -141,10 +141,9 @@ func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 
 // hasPlateaued reports whether the job's models have stopped improving.
 //
-// A recurring job's run may continue from the served model, so its learning curve has no earlier
-// points to compare with. If such a run has a Plan, the curve is padded at the start with the
-// served model's evaluation. A run that brings no gain then stops after spec.Patience rounds
-// instead of twice as many.
+// A run of a recurring job may continue training the served model. The run's learning curve then
+// has no earlier points to compare with, so copies of the served model's evaluation are put at its
+// start. This lets a run without any gain stop after spec.Patience rounds instead of twice as many.
 func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	labelTask := j.task()
 	curve := j.curve(labelTask)
@@ -156,10 +155,9 @@ func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	return jobspec.StopRule(spec).Ends(labelTask, curve, j.Best.Worse)
 }
 
-// outOfRounds reports whether a job should stop early because too few nodes may train in another
-// round; the budget_rounds setting limits each node's rounds. It applies only to jobs with the
-// min_gain early-stopping setting. Their configured number of rounds is only an upper limit, so
-// they finish normally instead of failing.
+// outOfRounds reports whether a job should stop early because too many nodes have used up their
+// rounds (the budget_rounds setting). It applies only to jobs that set min_gain. For such a job,
+// the configured number of rounds is only an upper limit, so stopping earlier is not a failure.
 func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 	if spec.MinGainPpm == 0 || spec.BudgetRounds == 0 {
 		return false
@@ -185,12 +183,12 @@ type Contender struct {
 }
 
 // Winner returns the model that the job should release after its evaluation round. By default, this
-// is the model from the last training round. A job can instead be configured to release its best
-// round. Winner then returns the best round's model if it beat the last model in the evaluation
+// is the model from the last training round. If the job is configured to release its best round,
+// Winner returns that round's model instead, provided that it beat the last model in the evaluation
 // round.
 //
-// If the round also evaluated the model that nodes currently serve, that evaluation is returned as
-// served. The ok result is false if no evaluation round has closed.
+// The second result is the evaluation of the model that nodes currently serve, if there is one. The
+// third result is false if no evaluation round has closed.
 func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok bool) {
 	r := j.Closed(spec.Rounds + 1)
 	if r == nil {
@@ -200,8 +198,8 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
-		// The run trained on the same rows as before and produced exactly the served model. That
-		// model was evaluated only once, as one of the run's own candidates.
+		// The run trained on the same rows as before and reproduced the served model exactly. That
+		// model is therefore already among the run's candidates, and was not evaluated separately.
 		served = evaluations[i]
 	}
 	// The candidates list the variants of the last round's model first, and then those of the best
@@ -218,13 +216,13 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	return Contender{j.Trained, ids[:at], evaluations[:at]}, served, true
 }
 
-// releasableModel returns the float32 model that the given training round produced. The ok result
-// is false if the job may not release that model. A job may release its last round and, if so
-// configured, its best round.
+// releasableModel returns the float32 model that the given training round produced. It returns
+// false if the job may not release that model. A job may release the model of its last round and,
+// if so configured, that of its best round.
 //
-// This method does not choose between the two. Apply normally does, based on the evaluation round.
-// For a job with public validation rows, the leader chooses by evaluating both models on those
-// rows.
+// This method does not choose between the two models. Normally State.Apply chooses, based on the
+// evaluation round. If the job has public validation rows, the leader chooses instead, by
+// evaluating both models on those rows.
 func (j *Job) releasableModel(spec *choirv1.JobSpec, round uint64) (model Digest, ok bool) {
 	switch {
 	case round == j.Trained:

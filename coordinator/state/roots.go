@@ -20,8 +20,8 @@ import (
 // was rotated.
 type EarlierRoot struct {
 	Root []byte // certificate, DER
-	// Cross is a certificate for the next root key, signed with this one. It lets a machine that
-	// trusts only this root verify the next.
+	// Cross is a certificate for the next root key, signed with this root's key. It lets a machine
+	// that trusts only this root verify the next root.
 	Cross []byte
 	// Retired is true if the certificates that this root issued to people and nodes are no longer
 	// valid.
@@ -169,8 +169,8 @@ func (t *transition) coordinatorKeys() (map[string]audit.Keys, error) {
 }
 
 // revokeUnusedTokens revokes all unused join tokens when the old root key is retired. The tokens
-// contain that key's fingerprint, so a machine that joined with one would still trust anybody who
-// has the old key.
+// contain the old key's fingerprint. A machine that joined with such a token would therefore still
+// trust anybody who has the old key.
 func (t *transition) revokeUnusedTokens() {
 	t.Tokens = maps.Clone(t.Tokens)
 	for id, token := range t.Tokens {

@@ -65,10 +65,10 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 	return nil
 }
 
-// charge updates the nodes' budgets for a round, before any of the round's results are revealed.
-// When a training round opens, it reserves one round of budget for each invited node. charge
-// releases all these reservations. It then adds one spent round to each node whose update the
-// coordinators can now read.
+// charge updates the nodes' budgets for a round, before any of the round's results are revealed. A
+// training round reserved one round of budget for each invited node when it opened. This method
+// cancels those reservations. It then charges one round to each node whose update the coordinators
+// can now read.
 func (t *transition) charge(c *choirv1.Charge) error {
 	j, r, err := t.editRound(c.Key, PhaseCut)
 	if err != nil {
@@ -287,16 +287,21 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
-	// An attempt does not count toward max_attempts if it was only waiting for certain nodes
-	// (c.Waits), or if it invited a node whose privacy budget was spent. The second exemption is
-	// granted at most as many times as there are nodes, because an honest node reports a spent
-	// budget only once. Without this limit, a Byzantine node could make the job retry forever.
+	// An attempt does not count toward max_attempts in these cases:
+	//
+	//   - Members of fixed groups were missing, or nodes were still preparing the encoder
+	//     (c.Waits).
+	//   - An invited node had spent its privacy budget (c.Spent).
+	//
+	// An honest node reports a spent budget only once, so the second case is limited to as many
+	// attempts as there are nodes. Otherwise a Byzantine node could make the job retry forever.
 	if c.Waits || c.Spent && j.Declared().Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}
-	// An attempt does not count either if its secure aggregation groups were prepared during the
-	// previous round. It may have failed only because these groups were out of date.
+	// An attempt also does not count toward max_attempts if its secure aggregation groups were
+	// prepared during the previous round. The attempt may have failed only because these groups
+	// were out of date.
 	if r.Adopted() {
 		j.Forgiven = max(j.Forgiven, r.Attempt)
 	}

@@ -27,15 +27,15 @@ func (f Format) Draft(r io.Reader, name string, how CSV) (*Draft, error) {
 	return infer.FromReader(readers.Format(f), r, name, how)
 }
 
-// DraftFor is like Draft but accepts hints about the columns. Afterwards, the file must be read
-// with the format options in the draft's How field. See [infer.FromFile].
+// DraftFor is like Draft but accepts hints about the columns. To read the file with the resulting
+// schema, use the format options in the result's `How` field. See [infer.FromFile].
 func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOptions) (*Draft, error) {
 	return infer.FromFile(readers.Format(f), r, name, how, want)
 }
 
-// ToShare returns a version of a table's schema that is suitable for sharing. It keeps a category
-// or id in two cases: if it is in the schema that a user configured (the second argument), or if it
-// is frequent and does not look personal. See [infer.ToShare].
+// ToShare returns a version of a table's schema that is suitable for sharing. It keeps the
+// categories and ids that are in the user's own schema (`set`). It keeps other categories and ids
+// only if they are frequent and do not look personal. See [infer.ToShare].
 func ToShare(table, set *Schema, rows func(each func(Row)) error) (*Schema, error) {
 	return infer.ToShare(table, set, rows)
 }

@@ -48,9 +48,10 @@ type Decision struct {
 	Epsilon, Delta string
 	Cap            []int64
 	// Masks is set by a policy decision that requires secure aggregation. It holds the weakest
-	// settings that later rounds may use. LiftsMasks removes that requirement. If neither field is
-	// set, the previous requirement stays in force. A decision made with a version of choir that
-	// predates secure aggregation therefore cannot remove the requirement.
+	// settings that later rounds may use. The LiftsMasks field removes that requirement.
+	//
+	// If neither field is set, the previous requirement stays in force. Versions of choir without
+	// secure aggregation set neither field, so their decisions cannot remove the requirement.
 	Masks      Masks
 	LiftsMasks bool
 	// Limits restricts how long an approval lasts and how many rounds it covers. It is set only for
@@ -147,8 +148,8 @@ func (r *Decision) Sign(key ed25519.PrivateKey) {
 func NextDecision(last, restore uint64) uint64 { return max(last, NumbersAfter(restore)) + 1 }
 
 // Check verifies that r is well formed and that a current officer signed it as the federation's
-// next decision. terms is the digest of the job's terms, and isOfficer is true if r.Key belongs to
-// a current officer.
+// next decision. The caller passes the digest of the job terms (`terms`), and whether r.Key belongs
+// to a current officer (`isOfficer`).
 func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer bool) error {
 	policy, texts := r.Action == DecidePolicy, fmt.Sprintf("%s %s %s %s",
 		r.Officer, r.Reason, r.Epsilon, r.Delta)

@@ -11,8 +11,8 @@ type Descendant struct {
 	*Released
 	Parent *Released // the closest ancestor release
 	Same   bool      // true if the model is the same as Parent's, as in a rollback
-	// Round is normally 0. It is set if this release derives not from Parent itself, but from an
-	// intermediate model of the training that produced Parent. Round is then the number of the
+	// Round is normally 0. It is set if this release derives from an intermediate model of the
+	// parent release's training, rather than from the parent itself. It is then the number of the
 	// round that produced the intermediate model.
 	Round uint64
 }
@@ -72,25 +72,26 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 	return reach
 }
 
-// descendantFinder reads a log to find the releases that derive from one given release. In all its
-// maps, a nil release means that the key does not derive from the given release.
+// descendantFinder reads a log to find the releases that derive from one release, called the traced
+// release. In its maps, a nil release marks an entry that does not derive from the traced release.
 type descendantFinder struct {
 	weights  weightsIndex
 	copies   map[*Released]*Released // maps each copy to the release that its weights came from
 	releases map[releaseKey]*Released
 	// files maps the digest of a variant's weights to the first release with those weights.
 	files map[[32]byte]*Released
-	// jobs holds the release that each job's current model derives from, keyed by job name.
+	// This map gives the release that each job's current model derives from. It is keyed by job
+	// name.
 	jobs map[string]source
-	// rounds holds the release that each round's model derives from, keyed by the digest of the
-	// model's weights.
+	// This map gives the release that each round's model derives from. It is keyed by the digest of
+	// the model's weights.
 	rounds map[[32]byte]source
-	// holders is the set of jobs that have unreleased models derived from the given release.
+	// holders is the set of jobs that have unreleased models derived from the release being traced.
 	holders  map[string]bool
 	rollback bool // true if the next release is a rollback
 }
 
-// source identifies the release that a model derives from. round has the same meaning as
+// source identifies the release that a model derives from. Its `round` field is explained at
 // Descendant.Round.
 type source struct {
 	release *Released
@@ -122,8 +123,8 @@ func (d *descendantFinder) findCopies(root *Released, all []*Released) {
 	}
 }
 
-// findRounds records the intermediate models of the training that led to the given release or to
-// one of its copies. It follows each model's rounds back as far as the previous release.
+// findRounds records the intermediate models from the training of the traced release and of its
+// copies. It goes back round by round until it reaches the previous release.
 func (d *descendantFinder) findRounds(l *Lineage) {
 	for _, r := range l.Releases {
 		last := l.released[releaseKey{r.Model, r.Version}]
@@ -138,7 +139,7 @@ func (d *descendantFinder) findRounds(l *Lineage) {
 	}
 }
 
-// read processes the next log record. If the record is a release that derives from the tracked
+// read processes the next log record. If the record is a release that derives from the traced
 // release, read returns its description. Otherwise the result's Parent is nil.
 func (d *descendantFinder) read(record Record) (one Descendant) {
 	switch r := record.(type) {
@@ -184,8 +185,8 @@ func (d *descendantFinder) read(record Record) (one Descendant) {
 	return one
 }
 
-// hold records that a job has a model that derives from the given release (from). It does nothing
-// if from is nil.
+// hold records that a job has a model derived from the release `from`. It does nothing if that
+// release is nil.
 func (d *descendantFinder) hold(job string, from *Released) {
 	if from != nil {
 		d.holders[job] = true
@@ -237,9 +238,9 @@ func (d *descendantFinder) release(r *Released) Descendant {
 	return one
 }
 
-// possiblyRelated returns the releases that may be related to the tracked release, although the log
-// cannot prove it. Such a release may derive from the tracked release, or the tracked release may
-// be a copy of it.
+// possiblyRelated returns the releases for which the log can neither prove nor rule out a relation
+// to the release being traced. Each may derive from the traced release, or may be the original from
+// which it was copied.
 func (d *descendantFinder) possiblyRelated(l *Lineage) (all []*Released) {
 	family, originals := maps.Clone(d.holders), map[*ancestor]bool{}
 	for _, r := range l.Releases {

@@ -2,13 +2,13 @@ package secagg
 
 import "slices"
 
-// circlesOf finds the trust circles among the given sorted nodes, and also returns the nodes that
-// are in no circle. A trust circle is a set of nodes that are connected by pinning each other as
+// circlesOf divides the given sorted nodes into trust circles, and also returns the nodes that are
+// in no circle. A trust circle is a set of nodes that are connected by pinning each other as
 // trusted peers. Each circle lists its nodes in breadth-first order.
 //
-// A node that pins no peers joins the first circle that has a member who pins it. Two circles are
-// connected only by nodes that pin each other, so a single node owner cannot merge circles by
-// adding a pin.
+// A node may pin no peers but be pinned by others. It then joins the first circle in which a member
+// pins it. Merging two circles requires pins in both directions, so a single node owner cannot
+// merge them.
 func circlesOf(all []*candidate) (circles [][]*candidate, rest []*candidate) {
 	free := make(map[uint64]*candidate, len(all))
 	for _, c := range all {

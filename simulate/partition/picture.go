@@ -83,7 +83,7 @@ func (p Picture) SVG() string {
 	return p.drawHeatmap().SVG()
 }
 
-// drawBars returns the bar chart, which is used for few or no labels.
+// drawBars returns a bar chart of each node's examples. It is used if there are few labels or none.
 func (p Picture) drawBars() plot.Bars {
 	title, y, rows, nodes := p.rows()
 	b := plot.Bars{Title: title, XLabel: "examples", YLabel: y, Rows: rows}
@@ -148,7 +148,8 @@ func (p Picture) rows() (title, y string, names []string, nodes []int) {
 	return title, y, names, nodes
 }
 
-// drawHeatmap returns the heat map, which is used for many labels.
+// drawHeatmap returns a heat map of each node's examples per label. It is used if there are too
+// many labels for a bar chart.
 func (p Picture) drawHeatmap() plot.Heatmap {
 	title, y, rows, nodes := p.rows()
 	per := (len(p.Labels[0]) + maxPictureLabels - 1) / maxPictureLabels

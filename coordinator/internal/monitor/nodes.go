@@ -21,8 +21,9 @@ import (
 const (
 	// blockedTimeout is how long a node may fail to install a release before an alert is raised.
 	blockedTimeout = day
-	// An alert is raised when a node's certificate expires in less than certificateNotice. Normally
-	// a node renews its certificate 3.5 days before expiry, or when it is next switched on.
+	// An alert is raised when a node's certificate has less than this time left. Normally a node
+	// renews its certificate 3.5 days before expiry. A node that is switched off at that time
+	// renews it when it is next switched on.
 	certificateNotice = day
 	// maxAlertsPerKind limits the number of alerts of one kind. Nodes describe causes in free text,
 	// so there could otherwise be one alert per node.
@@ -34,11 +35,11 @@ const (
 // nodeProblem describes a problem with a node. Nodes with the same problem share one alert.
 type nodeProblem struct {
 	kind, model, job string
-	// The text field describes the problem, and follows the names of the affected nodes in the
-	// alert. The fix field describes how to solve the problem.
+	// `text` describes the problem; the alert shows it after the names of the affected nodes. `fix`
+	// describes how to solve the problem.
 	text, fix string
-	// worse is true if the node has rejected a release because it performs worse than the node's
-	// current release.
+	// `worse` is true if the node has rejected a new release for performing worse than its current
+	// one.
 	worse bool
 }
 
@@ -72,9 +73,9 @@ func (a *assessor) checkNodes() {
 				fix:  "check the node's clock and disk; the node's log shows why the renewal fails"})
 		}
 	}
-	// A node rejects a new release if its current release performs better on its own rows. Drop
-	// this alert if fewer than half of the nodes are affected. If their older release becomes
-	// outdated, their live metrics will show it.
+	// A node rejects a new release that performs worse on its rows than its current release. Raise
+	// no alert for this if fewer than half of the nodes are affected. If the release that they kept
+	// becomes outdated, their live metrics will show it.
 	maps.DeleteFunc(found, func(t nodeProblem, nodes []string) bool {
 		return t.worse && 2*len(nodes) < len(a.Nodes)
 	})
@@ -82,10 +83,13 @@ func (a *assessor) checkNodes() {
 	a.addNodeProblems(found)
 }
 
-// offlineFor returns the time since a node last contacted a coordinator. A node may announce that
-// it is pausing until its next training hours. offlineFor then returns 0 until half a day after the
-// announced end of the pause. If the node has never made contact, the time is measured from the
-// expiry of its join token or from this coordinator's start, whichever is later.
+// offlineFor returns the time since a node last contacted a coordinator. There are two special
+// cases:
+//
+//   - If the node has announced a pause until its next training hours, the result is 0 until half a
+//     day after the pause ends.
+//   - If the node has never made contact, the time is measured from the expiry of its join token or
+//     from this coordinator's start, whichever is later.
 func (a *assessor) offlineFor(n Node) time.Duration {
 	if n.LastContactMs == 0 {
 		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))
@@ -132,8 +136,8 @@ func (a *assessor) checkFiles(n Node, found nodeProblems) {
 	}
 }
 
-// checkImports adds a problem to found for each table whose last import was rejected or whose
-// imports have stopped. Whether an import is overdue is evaluated at the time of the node's last
+// checkImports records a problem for each table whose last import was rejected or whose imports
+// have stopped. An import counts as overdue only if it was already overdue at the node's last
 // contact, because an offline node cannot report newer imports.
 func (a *assessor) checkImports(n Node, found nodeProblems) {
 	for _, t := range n.Condition.GetTables() {
@@ -167,8 +171,8 @@ func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 func (a *assessor) checkRollout(n Node, found nodeProblems) {
 	why := reasonpb.Trouble(n.Report)
 	if why != nil && (why.Is(reasons.SawFork) || why.Sentence() == n.Report.Damage) {
-		// The node's problem is a fork or a damaged file, and checkFiles has already raised an
-		// alert for it.
+		// The node has seen a fork of the audit log, or has a damaged file. checkFiles has already
+		// raised an alert for that.
 		return
 	}
 	for _, u := range n.Uptake {

@@ -85,8 +85,8 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 	var reason *abandonError
 	switch {
 	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
-		// Another job has used up the remaining privacy budget. Do nothing here: RunJob tries
-		// again, finds the budget spent and calls endExhausted.
+		// Another job has used up the remaining privacy budget. Nothing needs to be done here,
+		// because RunJob detects this when it retries, and calls endExhausted.
 	case r != nil && errors.As(cause, &reason):
 		c := &choirv1.AbandonRound{Key: r.Key(job), Term: r.Term,
 			Spent: rs.invitedExhaustedNode(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}

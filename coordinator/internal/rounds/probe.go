@@ -46,8 +46,8 @@ func failedGroups(j *state.Job) (n int) {
 }
 
 // probeSlot returns the key under which the leader's mailbox stores a node's test mask (probe). The
-// node's name is already the key of its secret shares for the same step. The result is not a valid
-// node name, so it cannot collide with another key.
+// node's name alone cannot be used, because the node's secret shares are stored under that name.
+// The result is not a valid node name, so it cannot collide with another key.
 func probeSlot(node string) string { return "probe of " + node }
 
 // readProbe verifies that a test mask (probe) was sent by the given node, which must be a survivor
@@ -87,8 +87,9 @@ func (m maskedAggregation) probe(ctx context.Context) error {
 	if len(q.nodes) == 0 {
 		return nil
 	}
-	// Notify the other coordinators immediately that a group's sum was invalid. The survivors are
-	// waiting at those coordinators, which must now ask them for probes.
+	// Notify the other coordinators immediately that a group's sum was invalid. The group's
+	// survivors are connected to those coordinators, which must now ask them for test masks
+	// (probes).
 	m.Replica.AnnounceCommit()
 	if _, err := m.gather(ctx, m.job, r, q); err != nil {
 		return err

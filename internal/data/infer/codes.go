@@ -15,12 +15,12 @@ const (
 	// Integers above shortCode may be customer ids. They are listed as categories only if the
 	// column's name suggests codes or items.
 	shortCode   = 999
-	rowsPerCode = 5 // minimum average number of rows per code
-	// A column with codes above shortCode becomes a category only if it has at most manyCodes
+	rowsPerCode = 5 // minimum average number of rows per distinct value
+	// A column with integers above shortCode becomes a category only if it has at most this many
 	// distinct values. This excludes columns such as postcodes.
 	manyCodes = 255
-	// A column that is named like a cyclic time component is assumed to hold codes if no value
-	// exceeds longestCycle. This covers hours, but not days of a month.
+	// A column whose name suggests a repeating unit of time, such as "hour", is treated as
+	// categorical if no value exceeds this limit. The limit admits hours, but not days of a month.
 	longestCycle = 24
 )
 
@@ -68,8 +68,8 @@ func (p *profile) listRange() {
 	}
 	for word := range p.words {
 		if !slices.Contains(p.column.Categories, schemas.WithoutPoint(word)) {
-			// The file has a value outside the list, such as NA. An open category reads it as
-			// missing.
+			// The file has a value, such as NA, that is not a listed category. Make the column an
+			// open category, which reads such values as missing.
 			p.column.Open = true
 		}
 	}
@@ -98,9 +98,9 @@ func smooth(counts map[float64]float64) bool {
 	return pairs >= 8 && variance > .5 && covariance > .65*variance
 }
 
-// scattered reports whether many consecutive integers have very different frequencies, which
-// suggests that they are codes. Round numbers, dozens and prices that end in 9 are not compared,
-// because real quantities also have spikes there.
+// scattered reports whether many consecutive integers have very different frequencies. This
+// suggests that they are category codes rather than quantities. Round numbers, dozens and prices
+// that end in 9 are ignored, because they are unusually frequent among real quantities too.
 func scattered(counts map[float64]float64) bool {
 	round := func(x float64) bool {
 		return math.Mod(x, 5) == 0 || math.Mod(x, 6) == 0 || math.Mod(x, 10) == 9

@@ -14,8 +14,8 @@ import (
 
 const (
 	historyLength = 20
-	// A column needs at least this many distinct values to identify items or customers. With fewer,
-	// it holds classes.
+	// A column needs at least this many distinct values to identify items or customers. A column
+	// with fewer values is assumed to hold classes.
 	minItems = 10
 	// A file with more than this many columns is treated as an interaction log only if the item and
 	// customer columns are recognisable as such.

@@ -39,9 +39,9 @@ func (f Format) readForJob(
 	return skipped, err
 }
 
-// unknownValuesWarning returns a warning that explains how the file's values were handled if the
-// job's schema does not cover them. It returns "" if there were no such values. The last argument
-// is the number of rows that were skipped because of them.
+// unknownValuesWarning returns a warning about the values in a file that the job's schema does not
+// cover, or "" if there are none. `left` is the number of rows that were skipped because of such
+// values.
 func unknownValuesWarning(grown growth.Grown, left int) (text string) {
 	var columns []string
 	for _, c := range grown {

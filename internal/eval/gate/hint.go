@@ -2,9 +2,9 @@ package gate
 
 import "choir.example/model"
 
-// Hint returns advice for a variant that failed its quality gate. The pushed argument is true if
-// the variants were configured on the command line, as with choir model push. The advice then names
-// flags; otherwise it names keys of the job file.
+// Hint returns advice for a variant that failed its quality gate. Set `pushed` if the variants were
+// configured on the command line, as with choir model push. The advice then refers to flags instead
+// of settings in the job file.
 func Hint(variant string, pushed bool) string {
 	switch {
 	case variant == model.VariantInt8 && pushed:

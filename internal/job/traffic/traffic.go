@@ -9,9 +9,9 @@ import (
 
 // Cost is the estimated traffic of one node in a training round, in bytes.
 type Cost struct {
-	First, Down int64 // download size in a node's first round, and in later rounds
+	First, Down int64 // download in a node's first round (First) and in later rounds (Down)
 	Up          int64
-	UpperBound  bool // true if updates omit their zeros, in which case Up may be far too high
+	UpperBound  bool // true if updates omit their zeros, so Up may be a large overestimate
 }
 
 // envelopeBytes is the approximate overhead of tasks, signatures, keys and receipts in each
@@ -25,8 +25,8 @@ func Of(j jobspec.Job) Cost {
 	if shadow.HasDiff(j.Algorithm, 2) {
 		c.Down += int64(shadow.Budget(j.Size())) - 4*int64(j.Network.Size())
 	} else if shadow.IsAppendOnly(j.Algorithm) {
-		// Nodes download only the trees that have changed. Assume that this is 2 trees out of 100
-		// per round: one is added, and one gets new splits.
+		// Nodes download only the trees that have changed. Assume that 2 of 100 trees change per
+		// round: one is added, and one gets new splits.
 		c.Down /= 50
 	} else {
 		c.Down -= 4 * int64(j.Network.Frozen())

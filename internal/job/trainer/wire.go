@@ -18,7 +18,8 @@ const (
 	maxPersonal     = 256 << 20 // maximum size of a node's personal tensors, in bytes
 )
 
-// Caller identifies the node, job and round that a request belongs to. Unknown fields are empty.
+// Caller identifies the node, job and round that a request belongs to. A field is empty if its
+// value is not known.
 type Caller struct {
 	Node  string `json:"node,omitempty"`
 	Job   string `json:"job,omitempty"`

@@ -8,7 +8,8 @@ import (
 	"choir.example/model/task"
 )
 
-// Examples holds the features, labels and release outputs that Adapt needs from a node's rows.
+// Examples holds the data that the Adapt function needs for each of a node's rows: the features,
+// the label and the release's outputs.
 type Examples struct {
 	release           *model.Model
 	predictor         task.Predictor
@@ -21,7 +22,7 @@ type Examples struct {
 
 // dataset holds either the training rows or the validation rows.
 type dataset struct {
-	values  []float32 // indexed by row and column
+	values  []float32 // feature values, in row-major order
 	y       []float32
 	margins []float32 // the release's raw outputs for each row, such as logits
 }
@@ -33,8 +34,9 @@ func NewExamples(release *model.Model, p task.Predictor) *Examples {
 		columns: columnsOf(release.Schema)}
 }
 
-// Limits on the rows and memory used for adapting. Only the newest rows are used. A personal model
-// has so few trees that more rows would hardly improve them or the choice of their weight.
+// Limits on the rows and memory used to train a personal model. Only the newest rows are used. A
+// personal model has few trees, so more rows would hardly help to fit the trees or to choose their
+// weight.
 const (
 	maxTrainingRows   = 1 << 17
 	maxValidationRows = 1 << 14
@@ -112,8 +114,8 @@ func eachBatch(
 	}
 }
 
-// Predict returns a release's outputs for rows, and the labels of the rows. If adjust is not nil,
-// it is called to modify the outputs in place.
+// Predict returns a release's outputs for the given rows, and the rows' labels. The `adjust`
+// callback is optional, and may modify the outputs in place.
 func Predict(
 	m *model.Model, p task.Predictor, rows []schemas.Row, adjust func([]schemas.Row, []float32),
 ) (outputs, y []float32) {
@@ -127,7 +129,8 @@ func Predict(
 }
 
 // Evaluate evaluates a release on rows and returns the sums from which its task's metrics are
-// computed. See Predict for adjust.
+// computed. The `adjust` callback is optional, and may modify the outputs before they are
+// evaluated.
 func Evaluate(
 	m *model.Model, t task.Task, p task.Predictor, rows []schemas.Row,
 	adjust func([]schemas.Row, []float32),

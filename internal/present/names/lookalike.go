@@ -9,8 +9,9 @@ import (
 const latinLookalikes = "аеорсухѕіјԁԛԝһӏѵѡ" + "αικνορυχγϳ" + "օոսհզց"
 
 var (
-	// alphabetic matches a run of characters that are neither separators nor Chinese, Japanese or
-	// Korean. Those scripts are often written next to Latin letters, but do not resemble them.
+	// alphabetic matches a run of characters other than separators and Chinese, Japanese or Korean
+	// characters. Those three scripts are excluded because they often appear next to Latin letters
+	// but do not resemble them.
 	alphabetic = regexp.MustCompile(`[^\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー_-]+`)
 	latin      = regexp.MustCompile(`\p{Latin}`)
 )

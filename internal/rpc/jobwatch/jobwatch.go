@@ -14,8 +14,8 @@ import (
 // message size limit is 4 MiB.
 const pageSize = 8192
 
-// Get returns a job's status. If last > 0, the status lists at most that number of round attempts,
-// the most recent ones. If last is 0, it lists all attempts.
+// Get returns a job's status. The status lists only the most recent `last` round attempts, or all
+// attempts if `last` is 0.
 func Get(
 	ctx context.Context, c choirv1.OperatorsClient, name string, last int,
 ) (*choirv1.JobStatus, error) {
@@ -64,9 +64,9 @@ func (w *Watch) Recv() (*choirv1.JobStatus, error) {
 	return s, nil
 }
 
-// extend completes a job status from which the coordinator omitted the earlier rounds. Afterwards
-// s.Rounds starts at the round with index "from". Rounds that the caller already has (known) are
-// reused, and the rest are fetched. Coordinators that use protocol version 1 never omit rounds.
+// extend adds to a job status the earlier rounds that the coordinator omitted, back to the round
+// with index `from`. It copies rounds from `known` where possible, and fetches the rest.
+// Coordinators that use protocol version 1 never omit rounds.
 func extend(
 	ctx context.Context, c choirv1.OperatorsClient, s *choirv1.JobStatus, known []*choirv1.RoundStatus,
 	from uint64,

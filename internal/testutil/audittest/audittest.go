@@ -31,8 +31,8 @@ type Config struct {
 	Absent       int // number of randomly chosen nodes that miss each round
 }
 
-// StartTime is the creation time of the generated federation. Its certificates are valid at
-// StartTime plus one hour.
+// StartTime is the creation time of the generated federation. One hour after StartTime is a
+// suitable time at which to verify the federation's certificates.
 var StartTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 type generator struct {

@@ -29,7 +29,7 @@ type Config struct {
 	Chinese bool   `json:"chinese,omitempty"` // whether each Chinese character is a separate word
 	Strip   bool   `json:"strip,omitempty"`   // whether accents are removed
 	Lower   bool   `json:"lower,omitempty"`
-	Prefix  string `json:"prefix,omitempty"`  // marks pieces that continue a word, such as ##
+	Prefix  string `json:"prefix,omitempty"`  // prefix, such as ##, of tokens that continue a word
 	Longest int    `json:"longest,omitempty"` // words with more characters become the Unknown token
 
 	// Settings for Unigram.
@@ -63,7 +63,7 @@ type Tokeniser struct {
 	raw, normalised []Added
 }
 
-// New validates c and t and returns a Tokeniser. ids is the model's vocabulary size, and every
+// New validates c and t and returns a Tokeniser. `ids` is the model's vocabulary size, and every
 // token id must be below it. The Tokeniser retains the tables but does not modify them.
 func New(c Config, t Tables, ids int) (*Tokeniser, error) {
 	named := []int32{c.Unknown, c.First, c.Last}
@@ -110,9 +110,9 @@ func (t *Tokeniser) normalise(text string) string {
 	return t.normaliseAsBert(text)
 }
 
-// Append tokenises a UTF-8 text and appends the token ids to ids, enclosed by First and Last. It
-// appends at most maxTokens ids, and maxTokens must be at least 2. It reports whether the text was
-// truncated.
+// Append tokenises a UTF-8 text and appends its token ids to `ids`, between the start token and the
+// end token. It appends at most maxTokens ids, and maxTokens must be at least 2. It reports whether
+// the text was truncated.
 func (t *Tokeniser) Append(ids []int32, text string, maxTokens int) (_ []int32, cut bool) {
 	end := len(ids) + maxTokens - 1
 	ids = splitOnAdded(append(ids, t.First), text, end, t.raw, t.appendRaw)

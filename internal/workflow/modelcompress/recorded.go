@@ -76,9 +76,9 @@ func (b planner) fromOutputs(s *schemas.Schema, rows []schemas.Row) (*Plan, erro
 	return p, nil
 }
 
-// studentPlan plans a student that trains on the rows without running a teacher model. The number
-// of epochs is the user's Student.Epochs setting, or the given number if that setting is 0. If both
-// are 0, the student trains for as many epochs as it would in a job.
+// studentPlan plans a student that trains on the rows without running a teacher model. The user's
+// Student.Epochs setting takes precedence over the `epochs` argument. If both are 0, the student
+// trains for as many epochs as it would in a job.
 func (b planner) studentPlan(
 	s *schemas.Schema, rows []schemas.Row, epochs int, repeats bool,
 ) (*Plan, error) {

@@ -48,9 +48,9 @@ const (
 	maxPeriods = 12
 )
 
-// gain returns the improvement of one model over another on the test rows of the given nodes. It
-// takes the scores of the model being assessed, followed by the scores of the reference model. The
-// 95 % confidence interval accounts for correlated rows. gain returns nil if the metric cannot be
+// gain returns the improvement of one model over a reference model on the test rows of the given
+// nodes. `with` holds the first model's scores, and `without` those of the reference model. The 95
+// % confidence interval accounts for correlated rows. The result is nil if the metric cannot be
 // computed on these rows.
 func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	own := metricsOf(s.task, with...)

@@ -178,7 +178,7 @@ func (g *generator) halfToInt(s, x reg.VecVirtual, half int) {
 func (g *generator) clampDouble(s, low, high reg.VecVirtual, count reg.GPVirtual) {
 	clamped, bits := g.vec(), g.GP64()
 	g.VMINPD(high, s, clamped)
-	g.VMAXPD(low, clamped, clamped) // clamping has replaced any NaN with a limit; it is zeroed below
+	g.VMAXPD(low, clamped, clamped) // a NaN has become a limit here, and is set to zero below
 	const notEqual = 4              // this comparison predicate is also true if an operand is NaN
 	if g.wide() {
 		changed, isNumber := g.K(), g.K()

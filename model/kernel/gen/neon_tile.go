@@ -22,7 +22,7 @@ import (
 type neonTile struct {
 	*neon
 	rows, vectors int
-	lanes         int // lanes used per vector; less than 4 only if vectors is 1
+	lanes         int // lanes used per vector; 4 unless a row has only one vector
 	// overlaps is true if the last vector of a row may overlap the previous vector. Register R16
 	// then holds the byte offset of the last vector.
 	overlaps bool
@@ -173,8 +173,8 @@ func (t neonTile) emit() {
 }
 
 // adjacent emits an unrolled loop over the inner dimension k of a matrix product. Each iteration
-// covers the given number of steps. The loop loads neighbouring elements together, so it is skipped
-// unless the register numbered `stride` holds a stride of one float.
+// covers the given number of steps. The loop loads several elements at once, so it runs only if
+// they are adjacent in memory. `stride` is the number of the register that holds their stride.
 func (t neonTile) adjacent(stride, steps int, body func()) {
 	loop, rest, skip := t.newLabel("loop"), t.newLabel("rest"), t.newLabel("skip")
 	t.op("CMP $4, R%d", stride)
@@ -192,8 +192,10 @@ func (t neonTile) adjacent(stride, steps int, body func()) {
 
 // beginTransposed emits a faster start for a matrix product whose left matrix is transposed.
 // Instead of clearing the accumulators, the code initialises them with the first two terms of each
-// sum, and then jumps to the given label. The saving matters for weight gradients, whose sums have
-// only one term per example in the batch.
+// sum, and then jumps to the given label.
+//
+// This saves the most time for short sums. For example, each sum of a weight gradient has only one
+// term per example in the batch.
 func (t neonTile) beginTransposed(begun string) {
 	otherwise := t.newLabel("clear")
 	t.op("CMP $4, R3")
@@ -207,8 +209,10 @@ func (t neonTile) beginTransposed(begun string) {
 
 // twoColumns emits code that multiplies two columns of the left matrix by two rows of the right
 // matrix, and adds the products to the accumulators. The left matrix must be transposed, so that
-// one load reads a column for all four rows of the tile. `first` gives the instruction for the
-// first column, which may overwrite the accumulators instead.
+// one load reads a column for all four rows of the tile.
+//
+// The callback `first` returns the instruction to use for the first column. That instruction may
+// either add to the accumulators or overwrite them.
 func (t neonTile) twoColumns(first func(lane int) encoding) {
 	for step := range 2 {
 		t.op("VLD1.P (R8)(R4), [V%d.S4]", step)
@@ -288,7 +292,7 @@ func (t neonTile) epilogue() {
 	t.label(end)
 }
 
-// when emits the code of `body`, and a branch that skips it unless the given bit is set in the
+// when emits conditional code. The code from `body` runs only if the given bit is set in the
 // kernel's flags argument.
 func (t neonTile) when(flag uint, body func()) {
 	skip := t.newLabel("unset")
@@ -297,8 +301,8 @@ func (t neonTile) when(flag uint, body func()) {
 	t.label(skip)
 }
 
-// stay can be passed to neonTile.load instead of a stride register. The load then leaves its
-// pointer unchanged.
+// stay is a special value for the stride register of neonTile.load. It means that the pointer is
+// not advanced after the load.
 const stay = -1
 
 // load reads a row of the tile into consecutive vector registers starting at v. base and stride are
@@ -325,8 +329,8 @@ func (t neonTile) load(v int, base, stride int) {
 	}
 }
 
-// store writes consecutive vector registers, starting at v, to a row of dst and advances to the
-// next row.
+// store emits code that writes consecutive vector registers, starting at v, to a row of the result
+// matrix. The code then advances to the next row.
 func (t neonTile) store(v int) {
 	if t.lanes < 4 {
 		t.op("%s F%d, (R15)", t.scalarMove(), v)
@@ -343,7 +347,8 @@ func (t neonTile) store(v int) {
 	t.op("VST1.P %s, (R15)(R1)", t.adjoining(v))
 }
 
-// scalarMove returns the instruction that moves the first one or two lanes.
+// scalarMove returns the instruction that loads or stores the first lanes of a vector: one lane if
+// the tile has a single column, and two otherwise.
 func (t neonTile) scalarMove() string {
 	if t.lanes == 1 {
 		return "FMOVS"

@@ -10,8 +10,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Basis describes how a release was trained, as far as that determines which of a node's rows may
-// be used to evaluate the release.
+// Basis holds the training settings of a release that determine on which of a node's rows the
+// release may be evaluated.
 type Basis struct {
 	// Train is the range of rows that the release was trained on.
 	Train      review.Window `json:"train,omitzero"`
@@ -30,8 +30,8 @@ type Basis struct {
 	// release, because older versions did not save this information.
 	Release uint64 `json:"release,omitempty"`
 
-	// since is a range of rows that replaces both the Train and the Validation range if it is set.
-	// Only ForPersonalModel sets it.
+	// If set, this range of rows is used instead of both b.Train and b.Validation. Only
+	// ForPersonalModel sets it.
 	since review.Window
 }
 
@@ -43,9 +43,9 @@ func BasisOf(r *choirv1.Release) (Basis, error) {
 	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 
-// ForPersonalModel returns a copy of b that selects the rows for a personal model that is trained
-// at the given time. The copy does not exclude the validation rows that a private job has trained
-// on. They are still usable, because the job's noise prevented the release from memorising them.
+// ForPersonalModel returns a copy of b that selects the rows for training a personal model at the
+// given time. Unlike b, the copy includes validation rows on which a private job has trained. These
+// rows are still usable, because the job's noise prevented the release from memorising them.
 func (b Basis) ForPersonalModel(now time.Time) Basis {
 	b.Private = false
 	if b.Days > 0 {
@@ -66,8 +66,8 @@ func (b Basis) FollowsDrift() bool { return !b.Train.All() }
 // apply restricts the reader to the rows on which the release may be evaluated.
 //
 // If the job has detected concept drift, the rows that arrived before the detection may all be
-// outdated. They are therefore used only for freshPeriod after their arrival. Without this limit, a
-// node that receives no newer rows would reject every valid release indefinitely.
+// outdated. Such rows are skipped once they are older than freshPeriod. Otherwise a node that
+// receives no new rows would reject every valid release indefinitely.
 func (b Basis) apply(rows *examples.Reader) {
 	rows.SetWindows(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Validation))
 	rows.SetMinRows(store.Validation, minRows)

@@ -23,16 +23,16 @@ import (
 // ErrNoRows is returned if a table has no training rows.
 var ErrNoRows = errors.New("there are no training rows")
 
-// Reader reads one snapshot of a table, converted to a given schema. Whether it caches or streams
-// examples depends only on the budget and the rows, so the same seed gives the same model
-// regardless of other work on the node. It is not safe for concurrent use.
+// Reader reads one snapshot of a table, converted to a given schema. It either caches or streams
+// the examples. That choice depends only on its memory limit and the rows, so the same seed gives
+// the same model regardless of other work on the node. A Reader is not safe for concurrent use.
 type Reader struct {
 	pool     *Pool
 	table    *store.Store
 	snapshot *store.Snapshot
 	schema   *schemas.Schema
 	conversion
-	// second is the conversion to another reader's schema. Rows that it rejects are skipped too;
+	// This second conversion is to another reader's schema. Rows that it rejects are skipped too;
 	// see Intersect.
 	second   conversion
 	values   int // number of values per row
@@ -45,11 +45,11 @@ type Reader struct {
 	minRows map[store.Part]int // minimum number of rows per split; see SetMinRows
 
 	train, eval review.Window
-	// since is the Unix time, in milliseconds, after which Ages counts a row as new.
+	// Reader.Ages counts a row as new if it arrived after this Unix time, in milliseconds.
 	since int64
-	// arrived is a Unix time in seconds. Validation rows that arrived earlier are skipped.
+	// Validation rows that arrived before this Unix time, in seconds, are skipped.
 	arrived int64
-	// excludeTrained is true if validation rows that private jobs train on are skipped.
+	// excludeTrained makes the reader skip any validation row that private jobs use for training.
 	excludeTrained bool
 	coarse         bool // whether rows are selected in fixed-size groups; see Coarse
 	order          *timeOrder
@@ -59,8 +59,8 @@ type Reader struct {
 	batch store.Batch
 
 	encoded []encodedColumn
-	// watched returns the context that Watch created. Cancelling that context stops text encoding.
-	// watched may be nil.
+	// This function returns the context that Reader.Watch created. Cancelling that context stops
+	// text encoding. The field may be nil.
 	watched func() context.Context
 }
 
@@ -84,7 +84,7 @@ type exampleSet struct {
 	rows       []schemas.Row
 }
 
-// reader returns a Reader for a new snapshot of a table. The room argument is its memory limit in
+// reader returns a Reader for a new snapshot of a table. `room` is the Reader's memory limit in
 // bytes.
 func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*Reader, error) {
 	sn := table.Snapshot()
@@ -111,7 +111,7 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
 	// Identical schemas need no conversion, unless the model's inputs are texts. Older rows may
-	// store only hashes of their texts, and the conversion is then needed to skip those rows.
+	// store only hashes of their texts, and it is the conversion that skips such rows.
 	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs:
 	case store.Misfit(own, schema) != "":
 		return nil, &ReadError{fmt.Errorf("the table's rows do not match schema %s: %s",
@@ -139,8 +139,8 @@ func (r *Reader) Err() error { return r.snapshot.Err() }
 // reader's examples.
 func (r *Reader) Snapshot() *store.Snapshot { return r.snapshot }
 
-// Watch returns a copy of ctx that is also cancelled as soon as Err returns an error. The reader
-// stops encoding texts when that context is done.
+// Watch returns a copy of ctx that is also cancelled when rows of the snapshot are erased or expire
+// (see Reader.Err). The reader stops encoding texts when that context is done.
 func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	r.watched = func() context.Context { return ctx }
@@ -179,7 +179,8 @@ func (r *Reader) windowOf(part store.Part) review.Window {
 	return r.eval
 }
 
-// used returns the rows of a split that a round uses.
+// used returns the rows that a round uses from the given split. It returns ErrNoRows if the
+// training split has none.
 func (r *Reader) used(part store.Part) (*rows, error) {
 	s, err := r.rowsOf(part, r.windowOf(part), r.rowLimit(part))
 	if err == nil && part == store.Train && s.n == 0 {
@@ -219,9 +220,9 @@ func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err erro
 	return sums, summed, err
 }
 
-// Train sets up the work argument with the training examples and their cache. Set tally if the
-// model learns from sums over its examples, as trees do. Such a model reads the examples in order
-// and caches some state for each example.
+// Train stores the training examples and their cache in `work`. Set `tally` if the model learns
+// from sums over its examples, as trees do. Such a model reads the examples in order and caches
+// some state for each example.
 func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool) error {
 	k := r.cacheFor(stats)
 	s, err := r.used(store.Train)
@@ -241,9 +242,9 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	k.changes = false
 	switch {
 	case kept != nil:
-	// Load all features into memory if they fit. The exception is a model that caches state for
-	// each example (tally) while the table keeps changing. Its examples are streamed instead,
-	// because only then does that state survive changes to the table.
+	// Load all features into memory if they fit. However, stream the examples if the table keeps
+	// changing and the model caches state for each example (`tally`). That state survives changes
+	// to the table only if the examples are streamed.
 	case n*each <= room && !(tally && changes):
 		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)
@@ -282,8 +283,8 @@ func (r *Reader) scanBytes() int64 {
 	return min(r.maxBytes/8, inOrderBytes)
 }
 
-// Evaluate evaluates a predictor on the validation rows. outputs is the predictor's number of
-// outputs.
+// Evaluate evaluates a predictor on the validation rows. `outputs` is the number of outputs that
+// the predictor produces per row.
 func (r *Reader) Evaluate(
 	stats *schemas.Statistics, judge task.Task, p task.Predictor, outputs int,
 ) (sum model.Evaluation, err error) {
@@ -317,8 +318,8 @@ func (r *Reader) Evaluate(
 	return task.Evaluate(judge, p, outputs, v.x, v.y, v.ownedItems...), nil
 }
 
-// Validation calls do with the validation rows, one batch at a time. For each row, the callback's
-// has argument lists the items that the row's owner already had before that row.
+// Validation passes the validation rows to the callback, one batch at a time. The callback also
+// receives, for each row, the items that the row's owner already had.
 func (r *Reader) Validation(do func(rows []schemas.Row, has [][]int32)) error {
 	s, err := r.used(store.Validation)
 	if err != nil {
@@ -330,7 +331,7 @@ func (r *Reader) Validation(do func(rows []schemas.Row, has [][]int32)) error {
 	})
 }
 
-// Each calls do, one batch at a time, with the rows that a round uses from the given split.
+// Each passes the rows that a round uses from the given split to the callback, one batch at a time.
 func (r *Reader) Each(part store.Part, do func(rows []schemas.Row) error) error {
 	s, err := r.used(part)
 	if err != nil {
@@ -365,7 +366,7 @@ func (r *Reader) Digest(h hash.Hash) error {
 	return nil
 }
 
-// matrix returns the features and labels of the rows. If held is true, it also collects the items
+// matrix returns the features and labels of the rows. If `held` is true, it also collects the items
 // that each row's owner already had.
 func (s *rows) matrix(stats *schemas.Statistics, held bool) (*exampleSet, error) {
 	width, at := stats.Schema().Features(), 0

@@ -17,7 +17,7 @@ type stamp struct {
 	position uint64 // the block's position and the row's index in the block
 }
 
-// earliest and latest sort before and after every row in time order.
+// In time order, `earliest` sorts before every row and `latest` sorts after every row.
 var (
 	earliest = stamp{time: math.MinInt64}
 	latest   = stamp{time: math.MaxInt64}
@@ -60,7 +60,7 @@ type timeOrder struct {
 	// horizon is the latest plausible arrival time, in Unix seconds. A later arrival time must have
 	// come from an incorrect clock. horizon is 0 while the system clock is not set.
 	horizon int64
-	// before caches, for each block, the last plausible arrival time among the rows stored before
+	// This cache maps each block to the last plausible arrival time among the rows stored before
 	// that block.
 	before map[int]int64
 }
@@ -117,8 +117,8 @@ const (
 // arrivalOf returns when a row first reached the node, and whether that time is plausible.
 func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
 	at = m.Arrived
-	// A FirstSeen near zero means that the time was lost when a backup was restored. Arrived is
-	// used in that case.
+	// If m.FirstSeen is near zero, its real value was lost when a backup was restored. Use
+	// m.Arrived in that case.
 	if m.FirstSeen > day {
 		at = min(m.FirstSeen, at)
 	}
@@ -229,8 +229,7 @@ const maxSampleStamps = 1 << 15
 // newest row without sorting the whole table.
 type sample struct {
 	stamps []stamp // newest first
-	// inside is the number of rows in the time range. It equals len(stamps) if every row was
-	// sampled.
+	// Total number of rows in the time range. It equals len(stamps) if every row was sampled.
 	inside int
 	newer  int // number of rows that are newer than the time range
 }
@@ -300,9 +299,9 @@ func (s *rows) nth(n int) (stamp, error) {
 		case len(m.stamps) == m.inside:
 			return m.stamps[n-m.newer-1], nil
 		default:
-			// The wanted row's index in the sample is only an estimate, so keep this many sampled
-			// rows on each side. This is four standard deviations of the estimate in a sample of
-			// the maximum size.
+			// The wanted row's index in the sample is only an estimate, so keep a margin of sampled
+			// rows on each side of it. The margin is four standard deviations of that estimate for
+			// the largest possible sample.
 			const margin = 360
 			outerFrom, outerTo = from, to
 			i := m.index(n - m.newer)

@@ -10,13 +10,13 @@ import (
 	"choir.example/node/store"
 )
 
-// SetWindows restricts the reader to recent rows. The train argument selects the training rows, and
-// judge selects the validation rows. Item histories are still built from all rows. Reader.Private
-// ignores both windows.
+// SetWindows restricts the reader to recent rows. The window `train` applies to the training rows,
+// and the window `judge` to the validation rows. Item histories are still built from all rows.
+// Reader.Private ignores both windows.
 //
-// A window starts at a fixed point in time order, which is the same for both splits. Rows that are
-// imported later but have older times, such as a backfill, therefore stay outside it. If a window
-// has too few rows of a split, it starts earlier for that split; see SetMinRows.
+// A window starts at a fixed point in time order, regardless of the split. Rows with older times
+// therefore stay outside the window even if they are imported later. If a window has too few rows
+// of a split, it starts earlier for that split; see SetMinRows.
 func (r *Reader) SetWindows(train, judge review.Window) {
 	r.train, r.eval, r.since = train, judge, judge.At
 }
@@ -34,8 +34,8 @@ func (r *Reader) SetMinRows(part store.Part, rows int) {
 	r.minRows[part] = rows
 }
 
-// ArrivedSince makes the reader skip validation rows that arrived before t, even if fewer rows
-// remain than SetMinRows requires. It must not be combined with Coarse.
+// ArrivedSince makes the reader skip validation rows that arrived before t. This takes precedence
+// over the minimum set by SetMinRows. It must not be combined with Reader.Coarse.
 func (r *Reader) ArrivedSince(t time.Time) { r.arrived = max(t.Unix(), 0) }
 
 // ExcludeTrained makes the reader skip validation rows that private jobs train on.
@@ -56,7 +56,8 @@ type windowKey struct {
 type windowStart struct {
 	stamp
 	// settled is true if rows have arrived after the window's reference time (review.Window.At).
-	// Further rows cannot move the start then, so it stays cached when the table changes.
+	// New rows can then no longer move the window's start, so the start stays cached when the table
+	// changes.
 	settled bool
 }
 
@@ -65,7 +66,7 @@ type windowStart struct {
 const maxWindowStarts = 32
 
 // startOf returns the point in time order at which a window of recent rows starts. The window's
-// fraction applies to all training and validation rows, including those that the job's schema
+// size is a fraction of all training and validation rows, including those that the job's schema
 // skips.
 func (r *Reader) startOf(w review.Window) (stamp, error) {
 	if w.All() {
@@ -87,7 +88,7 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		first, last = min(first, span.first), max(last, span.last)
 	}
 	// The window is a fraction of the rows that the node had at the window's reference time. If the
-	// node had no rows then, use the time of its first import instead.
+	// node had no rows yet, use the time of its first import as the reference time.
 	until := max(key.at, first)
 	had, err := r.count(filter{part: trainAndValidation, from: earliest, until: until, raw: true})
 	if err != nil || had.n == 0 {
@@ -98,8 +99,8 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		return earliest, err
 	}
 	if then := (stamp{time: key.at}); first > key.at && r.order.column != "" && then.before(s.stamp) {
-		// All rows were imported after the window's reference time. Extend the window so that it
-		// includes every row whose time column is later than that time.
+		// All rows were imported after the window's reference time. Extend the window to include
+		// every row that is dated after the reference time.
 		s.stamp = then
 	}
 	if len(r.order.starts) >= maxWindowStarts {
@@ -222,10 +223,10 @@ type Chunk struct {
 	OwnedItems [][]int32
 }
 
-// ByAge calls do with the validation rows, including those older than the evaluation window, up to
-// the round's row limit. Each call receives rows from a single age band (group of rows of similar
-// age). inEvalWindow is true for the rows that Evaluate uses. The order of the rows is
-// deterministic.
+// ByAge passes the validation rows to the callback, up to the round's row limit. It includes rows
+// that are older than the evaluation window. Each call receives rows from a single age band (group
+// of rows of similar age). inEvalWindow is true for the rows that Evaluate uses. The order of the
+// rows is deterministic.
 func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) error {
 	starts, err := r.bandStarts()
 	if err != nil {
@@ -239,8 +240,7 @@ func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) erro
 	if err != nil {
 		return err
 	}
-	// Tag each row with twice the number of its age band, plus 1 if the row is older than the
-	// evaluation window.
+	// Give each row a tag: 2 × its age band, plus 1 if the row is older than the evaluation window.
 	s.tag = func(at stamp) uint8 {
 		tag := uint8(2 * bandOf(starts, at))
 		if at.before(inEvalWindow.from) {
@@ -273,8 +273,9 @@ func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) erro
 	})
 }
 
-// EachInEvalWindow calls do with batches of the training and validation rows in the evaluation
-// window, without histories or text vectors. The rows are valid only during the call.
+// EachInEvalWindow passes the training and validation rows of the evaluation window to the
+// callback, in batches. The rows have no item histories or text vectors, and are valid only during
+// the call.
 func (r *Reader) EachInEvalWindow(do func(rows []schemas.Row) error) error {
 	s, err := r.rowsOf(trainAndValidation, r.eval, allRows)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 type registrar struct {
 	p    *Federation
 	Keys map[string][]byte // public keys, keyed by token id
-	// Lose is the number of responses to drop. The key is still bound to the token, as if the
-	// response were lost in transit.
+	// Lose is the number of responses to drop. The enrolment still binds the node's key to its
+	// token, as if the response were lost in transit.
 	Lose int
 	Busy int // number of calls to reject as overloaded
 }
@@ -46,9 +46,9 @@ func (r *registrar) Enrol(
 
 func (p *Federation) Registrar(name string) *registrar { return p.LosingRegistrar(name, 0) }
 
-// LosingRegistrar starts a mock enrolment service that drops its first responses. The lose argument
-// is the number to drop. Use it instead of setting the Lose field later, which would be a data race
-// if a node is already calling the service.
+// LosingRegistrar starts a mock enrolment service that drops its first `lose` responses. Use this
+// function instead of setting the Lose field on a running service, which would be a data race if a
+// node is already calling it.
 func (p *Federation) LosingRegistrar(name string, lose int) *registrar {
 	r := &registrar{p: p, Keys: map[string][]byte{}, Lose: lose}
 	p.Coordinator(name, &Service{OnEnrol: r.Enrol})

@@ -23,8 +23,8 @@ type Quality struct {
 	Newest []Columns `json:"newest_columns"`
 }
 
-// Day holds the metrics on the rows that arrived on one day. Shared is the metric of the federated
-// model. A metric is nil if it is undefined on those rows.
+// Day holds the metrics for the rows that arrived on one day. The `Shared` field is the federated
+// model's metric. A metric is nil if it is undefined for those rows.
 type Day struct {
 	Day     time.Time `json:"day"`     // start of the day in UTC
 	Release uint64    `json:"release"` // last release served on that day

@@ -30,9 +30,9 @@ import (
 // Config holds the node owner's settings for personal models.
 type Config struct {
 	Dir string // the node's directory
-	// Personalise enables or disables personal models. If it is nil, the setting of the job that
-	// produced each release applies. The exception is a node with privacy-protected rows, for which
-	// nil means disabled.
+	// Personalise enables or disables personal models. If it is nil, each release follows the
+	// setting of the job that produced it. On a node with protected rows, however, nil disables
+	// personal models.
 	Personalise *bool
 	Protects    bool // whether the node's policy requires differential privacy
 }
@@ -89,7 +89,7 @@ func New(cfg Config, deps Deps) *Adapter {
 	return a
 }
 
-// Of returns the personal model of a release in use, or nil.
+// Of returns the personal model for a release that the node is using, or nil if there is none.
 func (a *Adapter) Of(release *model.Model) *personal.Model {
 	if e := a.entryOf(release); e != nil {
 		return e.Model

@@ -18,7 +18,7 @@ import (
 const predictionTimeout = 30 * time.Second
 
 // Runnable prepares a released model for prediction. It uses choir's built-in layers if possible.
-// Otherwise it uses the external trainer, which it first tests with the probe callback.
+// Otherwise it uses the external trainer, after testing the trainer with the callback `probe`.
 func (w *Trainer) Runnable(
 	m *model.Model, probe func(*outside.Session) error, log *slog.Logger,
 ) (*model.Model, error) {
@@ -69,9 +69,11 @@ func ProbeNew(ctx context.Context) func(*outside.Session) error {
 const savedProbeTimeout = 10 * time.Second
 
 // ProbeSaved tests a release that was saved on disk, by requesting a prediction from the external
-// trainer. It returns an error if the trainer fails. It returns nil if the trainer is slow or has
-// not started, since that does not show that the release is bad. Discarding the release would also
-// leave the node without a model for as long as the coordinators are unreachable.
+// trainer. It returns an error if the trainer fails.
+//
+// It returns nil if the trainer is slow or has not started, because the release may still be good.
+// Discarding it would leave the node without a model for as long as the coordinators are
+// unreachable.
 func ProbeSaved(s *outside.Session) error {
 	ctx, cancel := context.WithTimeout(context.Background(), savedProbeTimeout)
 	defer cancel()

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// GetRelease requests a release from one coordinator after another, until the take callback accepts
-// a response by returning nil. Each coordinator is tried once.
+// GetRelease requests a release from each coordinator in turn, and passes each response to the
+// callback `take`. It stops as soon as the callback returns nil. Each coordinator is tried once.
 func (c *Client) GetRelease(
 	ctx context.Context, ref *choirv1.ReleaseRef, head *choirv1.ProveHeadRequest,
 	take func(rel *choirv1.Release, address string) error,
@@ -28,8 +28,9 @@ func (c *Client) GetRelease(
 	})
 }
 
-// SyncOrders requests erasure and recall orders from one coordinator after another, until the take
-// callback accepts a response by returning nil. Each coordinator is tried once.
+// SyncOrders requests erasure and recall orders from each coordinator in turn, and passes each
+// response to the callback `take`. It stops as soon as the callback returns nil. Each coordinator
+// is tried once.
 func (c *Client) SyncOrders(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, take func(*choirv1.SyncOrdersReply) error,
 ) error {
@@ -77,9 +78,9 @@ func (c *Client) inquireOrders(
 	return err
 }
 
-// ProveHead requests a proof for a log head from one coordinator after another, until the take
-// callback accepts a response by returning nil. Each coordinator is tried once. The callback
-// receives nil if a coordinator does not implement the call.
+// ProveHead requests a proof for a log head from each coordinator in turn, and passes each response
+// to the callback `take`. It stops as soon as the callback returns nil. Each coordinator is tried
+// once. The response is nil if a coordinator does not implement the call.
 func (c *Client) ProveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {
@@ -95,8 +96,8 @@ func (c *Client) ProveHead(
 }
 
 // ClaimSuccession asks the coordinators to recognise this node as the replacement of an earlier
-// node. It tries each coordinator once, until one accepts or rejects the request. The isAnswer
-// callback reports whether an error is such a rejection rather than a failed call.
+// node. It tries each coordinator once, until one accepts or rejects the request. The callback
+// `isAnswer` must return true for an error that is a rejection, and false for a failed call.
 func (c *Client) ClaimSuccession(
 	ctx context.Context, req *choirv1.SucceedRequest, isAnswer func(error) bool,
 ) (reply *choirv1.SucceedReply, err error) {

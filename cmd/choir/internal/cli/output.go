@@ -25,8 +25,8 @@ type OutputFlag struct {
 // JSON reports whether the user selected JSON output.
 func (o OutputFlag) JSON() bool { return o.Output == "json" }
 
-// PrintResult prints a command's result. With JSON output, it prints the object argument to t.Out.
-// Otherwise it formats a line as fmt.Printf does and prints it to w.
+// PrintResult prints a command's result. If JSON output is selected, it prints `object` to t.Out.
+// Otherwise it formats a line as fmt.Printf does and prints the line to w.
 func (o OutputFlag) PrintResult(
 	t *Terminal, w io.Writer, object map[string]any, format string, args ...any,
 ) error {
@@ -52,9 +52,9 @@ type Table struct {
 // NewTable returns an empty table with the given column headers.
 func NewTable(head ...string) *Table { return &Table{head: head} }
 
-// NewDataTable returns an empty table for user data, with the given column headers. Unlike
-// NewTable, it does not decode cells that look like encoded names, because that would alter the
-// data.
+// NewDataTable returns an empty table for user data, with the given column headers. Other tables
+// convert encoded identifiers back to display names (see names.Show). This table does not, because
+// that would alter the data.
 func NewDataTable(head ...string) *Table { return &Table{head: head, data: true} }
 
 // Add appends a row.
@@ -71,8 +71,7 @@ func (t *Table) Add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// Print writes the table to w. If the table has no rows, Print writes the message in its second
-// argument instead.
+// Print writes the table to w. If the table has no rows, Print writes the message `none` instead.
 func (t *Table) Print(w io.Writer, none string) error {
 	if len(t.rows) == 0 {
 		_, err := fmt.Fprintln(w, none)

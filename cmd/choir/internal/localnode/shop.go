@@ -98,8 +98,8 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 // a side effect: if --node is an alias, such as the name of a shop's file, the alias is replaced by
 // the node name.
 func (n *Flag) selectableShops() []shopsfile.Shop {
-	// An error is ignored here. A command that needs a node gets the error again when it reads the
-	// node's configuration.
+	// The error can be ignored here, because it occurs again when a command reads the node's
+	// configuration.
 	_, shops, _ := n.shops()
 	is := func(name string) bool { return strings.EqualFold(name, n.Node) }
 	if n.Node != "" && !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return is(s.Name) }) {
@@ -178,8 +178,8 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	switch {
 	case n.Node == "" && n.Config != "":
 		return "", nil, nil
-	// --node cannot be combined with an explicit --config flag. It is allowed if Config only came
-	// from the environment variable CHOIR_NODE, and then takes precedence.
+	// --node cannot be combined with --config. However, n.Config may also come from the environment
+	// variable CHOIR_NODE, and --node overrides that variable.
 	case n.Config != "" && n.Config != os.Getenv("CHOIR_NODE"):
 		return "", nil, usererr.Usage("--node and --config cannot be used together",
 			"use only one of them")
@@ -226,9 +226,9 @@ func shopOf(file string, shops []shopsfile.Shop) string {
 	return named[0]
 }
 
-// shopsInFileName returns the names of the shops that a file name mentions. For each shop, it
-// searches the file name for the text that the callback returns. If one match is part of a longer
-// match, such as "north" in "north-east", only the longer match counts.
+// shopsInFileName returns the names of the shops that a file name mentions. The callback `word`
+// returns the text to search for, given a shop. If one match is part of a longer match, such as
+// "north" in "north-east", only the longer match counts.
 func shopsInFileName(
 	file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string,
 ) []string {

@@ -57,8 +57,9 @@ func (c *Command) recordRejectionAtNode(ctx context.Context, t *cli.Terminal, ki
 	}
 }
 
-// outcomeRecorder wraps a node's data and tracks whether the table accepted or rejected the file.
-// If it did either, the outcome is already in the table's import log.
+// outcomeRecorder wraps a node's data during an import. It tracks whether the table has reached a
+// decision on the file (accepted or rejected). Such a decision is already in the table's import
+// log.
 type outcomeRecorder struct {
 	localnode.Data
 	decided bool

@@ -17,8 +17,8 @@ type Meta struct {
 	// visible row. Snapshot.Read omits hidden rows.
 	Hidden uint8
 
-	// feedbackKey identifies the prediction whose true outcome this row holds. It is zero for all
-	// other rows.
+	// feedbackKey is set if this row reports the true outcome of a prediction, and identifies that
+	// prediction. It is zero for all other rows.
 	feedbackKey FeedbackKey
 }
 
@@ -29,7 +29,7 @@ type Batch struct {
 
 	values []float64 // values of all rows, in row-major order
 	width  int       // number of values per row
-	place  uint64    // Block.Place of the block that was read
+	place  uint64    // sequence number of the block that was read
 	// blob is the id of the blob from which the rows were read. Rewriting a block gives it a new
 	// blob, so this id shows whether the rows are out of date.
 	blob uint64
@@ -37,7 +37,7 @@ type Batch struct {
 	// these keys from the feedback index.
 	removedKeys []FeedbackKey
 
-	plain    []byte // plain and column are scratch buffers
+	plain    []byte // this field and the next are scratch buffers
 	column   []float64
 	widening widening // cached conversion from an older row layout to the current one
 }
@@ -85,7 +85,7 @@ func (b *Batch) deleteFunc(del func(i int) bool) {
 // are defined on this separate type to keep them internal.
 type Rows struct{ Batch }
 
-// Place returns the Block.Place of the block that was read, or 0 before the first read.
+// Place returns the sequence number of the block that was read, or 0 before the first read.
 func (r *Rows) Place() uint64 { return r.place }
 
 // Values returns the values of all rows in row-major order.

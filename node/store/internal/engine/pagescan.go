@@ -116,8 +116,8 @@ func (w *damagedFile) salvage() (best *scanResult, st *State, whole bool) {
 		}
 	}
 	best = w.scan(nil)
-	// Free pages hold outdated data, so prefer the scan of the pages in use (first). Use the scan
-	// of all pages only to replace a missing root record or schema.
+	// Free pages hold outdated data, so prefer the earlier scan, which read only the pages in use.
+	// Take only the root record and the schema from the full scan, and only if they are missing.
 	if first != nil {
 		if first.sealed == nil {
 			first.root, first.sealed, first.layout = best.root, best.sealed, journalLayout
@@ -236,9 +236,9 @@ func (s *pageScanner) leaf(at int64) {
 				return false
 			case binary.NativeEndian.Uint32(e) == 1:
 				return s.takeBucket(s.read(key), value, flipped)
-			// This page holds a blob, whose bbolt key is a single zero byte. Such a page has
-			// exactly one element. Without the check of n, a corrupt element that points to any
-			// zero byte would be accepted.
+			// This page holds a blob. Such a page has exactly one element, whose key is a single
+			// zero byte. The element count (n) must be checked too, because a corrupt element could
+			// point to any zero byte.
 			case n == 1 && bytes.Equal(s.read(key), blobKey):
 				return true
 			}
@@ -268,9 +268,9 @@ const bucketHeader = 16
 // element is valid. It records the location of a blob's bucket, and scans the contents of an inline
 // bucket.
 //
-// A corrupt element may point to the leaf page of a different bucket. To rule that out, the leaf
-// page of an inline bucket must end exactly where the element's value ends. If the flipped argument
-// is true, that check is skipped to allow for a bit error.
+// A corrupt element may point to the leaf page of a different bucket. To detect that, takeBucket
+// checks that an inline bucket's leaf page ends exactly where the element's value ends. If
+// `flipped` is true, it skips this check to allow for a bit error.
 func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	leaf := value.at + bucketHeader
 	inline := value.n >= bucketHeader+pageHeader && s.isLeaf(leaf, 0) &&
@@ -278,9 +278,9 @@ func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	if value.n != bucketHeader && !inline {
 		return false
 	}
-	// The value has the length of a bare bucket header, which suggests that the bucket has its own
-	// pages. However, a root page id of 0 means that the bucket is inline. In that case a flipped
-	// bit has shortened the value's length, so reject the element.
+	// The value is only as long as a bucket header, which suggests that the bucket has its own
+	// pages. But the header's root page id is 0, which means that the bucket is inline. A flipped
+	// bit must have corrupted the value's length, so reject the element.
 	if !inline && !flipped && s.isLeaf(leaf, 0) &&
 		bytes.Equal(s.read(span{value.at, 8}), make([]byte, 8)) {
 		return false
@@ -316,8 +316,7 @@ func (w *damagedFile) endOfLeaf(at int64) int64 {
 
 // take processes a leaf element that holds a plain value rather than a bucket. It reports whether
 // the element is one of the store's records, such as the root record, the schema or a directory
-// entry. If the flipped argument is true, it tries to correct a single-bit error in the key or
-// value.
+// entry. If `flipped` is true, it tries to correct a single-bit error in the key or value.
 func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 	switch {
 	case len(key) == len(FeedbackKey{}):
@@ -329,8 +328,8 @@ func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 		if bytes.Equal(key, metaLayout) || flipped {
 			s.layout = cmp.Or(s.layout, text)
 			// The scan may find two different format versions, because a damaged header can make an
-			// outdated free page appear to be in use. If either version indicates a journal, use
-			// that version, so that a missing journal file is reported.
+			// outdated free page appear to be in use. Prefer the version that requires a journal
+			// file, so that an error is reported if that file is missing.
 			if s.fixesBits && s.layout == layout && text == journalLayout {
 				s.layout = text
 			}
@@ -394,8 +393,8 @@ func (s *pageScanner) takeEntry(key, sealed []byte, flipped bool) bool {
 	return false
 }
 
-// isLaterBlock compares two decrypted versions of the same directory entry. It reports whether the
-// first (plain) is newer than the second. It always returns false if the entry is not a block.
+// isLaterBlock compares two decrypted versions of the same directory entry, and reports whether the
+// first is newer than the second. It returns false if the entry does not describe a block.
 func isLaterBlock(slot string, plain, than []byte) bool {
 	if slot[0] != slotBlock {
 		return false
@@ -459,8 +458,8 @@ func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 }
 
 // orphans returns the locations of data that appears to be a blob but has not been identified. It
-// examines every page that has the structure of a blob's bucket. The taken argument holds the ids
-// of the blobs that have already been recovered, whose locations are omitted.
+// examines every page that has the structure of a blob's bucket. It skips the blobs that have
+// already been recovered, whose ids are in `taken`.
 func (w *damagedFile) orphans(taken map[uint64]bool) (found []span) {
 	known := map[span]bool{}
 	for id := range taken {

@@ -15,10 +15,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// backfillKeys handles rows that were stored before the table had a key. It matches each such row
-// with an incoming row that has equal values, and gives it that row's key. If several stored rows
-// match the same incoming row, only one gets the key, and backfillKeys returns the number of extra
-// copies. The absent argument lists the columns that the file lacks.
+// backfillKeys assigns keys to rows that were stored before the table had a key column. Each such
+// row gets the key of an incoming row with equal values. If several stored rows match the same
+// incoming row, only one of them gets the key. The result is the number of the other copies.
+// `absent` lists the columns that the imported file lacks.
 func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
 	var blocks []*engine.Block
 	feedback := u.tx.Base().Feedback()
@@ -52,15 +52,16 @@ func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int,
 	return copies, err
 }
 
-// fewerNames compares two lists of missing columns from missingIdentifiers, and sorts the shorter
-// list first. Stored rows that have a row owner are therefore matched before rows that lack one.
+// fewerNames orders two lists of missing columns (see missingIdentifiers), with the shorter list
+// first. As a result, stored rows that have a value in the owner column are matched before rows
+// that lack one.
 func fewerNames(a, b string) int {
 	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
 
-// missingIdentifiers returns a function that lists the key and owner columns that are missing in a
-// row. The function also reports whether any of them is a key column. Each name in the list is
-// enclosed in newlines, and the list is valid until the function's next call.
+// missingIdentifiers returns a function that lists the key columns and owner columns in which a row
+// has no value. The function also reports whether any of them is a key column. Each name in the
+// list is enclosed in newlines. The list is valid until the function's next call.
 func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
 	var columns []*schemas.Column
 	var places []int
@@ -82,15 +83,15 @@ func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte,
 	}
 }
 
-// namedIn returns a function that reports whether a column is in a list of names from
-// missingIdentifiers.
+// namedIn returns a function that reports whether a column is listed in `names`. The list has the
+// format that missingIdentifiers produces.
 func namedIn(names string) func(*schemas.Column) bool {
 	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
 // backfillKeysOf does the work of backfillKeys for one group of stored rows: those that lack
-// exactly the named key and owner columns. It leaves an import unchanged if its rows might equal
-// the incoming rows only by coincidence.
+// exactly the key and owner columns in `names`. It skips the rows of an earlier import if they
+// might match the incoming rows only by coincidence.
 func (u *upsert) backfillKeysOf(
 	ctx context.Context, blocks []*engine.Block, names string, absent []string,
 	counts table.Predicate,
@@ -108,8 +109,8 @@ func (u *upsert) backfillKeysOf(
 	for k := range every {
 		every[k] = k
 	}
-	// Each incoming row is the same as the stored row that it matched. Treat all of its columns as
-	// absent, so that it keeps the stored value wherever it has none of its own.
+	// Each incoming row replaces the stored row that it matched. Mark all columns as absent from
+	// the file, so that the stored value is kept wherever the incoming row has no value.
 	keep := u.absent.number(every)
 	err = pairs.Each(func(r *sorter.Record) error {
 		u.setMatched(int(r[1]))

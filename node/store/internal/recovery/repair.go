@@ -131,8 +131,8 @@ func repairIndexes(ctx context.Context, tx *table.Tx, r *Repair) error {
 	return err
 }
 
-// noteIndex adds a repaired index to the report. If the index lost entries, it also adds the given
-// warning.
+// noteIndex adds a repaired index to the report. If the index lost entries, noteIndex also adds the
+// given warning to the report.
 func (r *Repair) noteIndex(index *table.IndexRepair, warning string) {
 	r.noteRepaired(table.DescribeValue(index.Name))
 	if index.Lossy {

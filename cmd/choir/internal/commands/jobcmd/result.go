@@ -13,9 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// endText returns lines that explain how training ended. If training stopped early, the first line
-// reports that. This line is omitted for a job that sets min_gain, because the coordinator's notes
-// already give the reason.
+// endText returns lines that explain how training ended. These are the coordinator's notes,
+// preceded by an extra line if training stopped early. A job that sets min_gain gets no extra line,
+// because its notes already explain the early stop.
 func (v *jobView) endText() []string {
 	if v.EarlyRound == 0 || v.Plan != nil && v.Plan.StopEarly.MinGain > 0 {
 		return v.Notes

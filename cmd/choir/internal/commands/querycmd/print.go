@@ -47,9 +47,8 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	return err
 }
 
-// notes returns the caveats to print with a query result. If some quantiles were omitted because
-// they are too imprecise, the caveats include the hint argument, which tells the user how to obtain
-// them.
+// notes returns the caveats to print with a query result. `hint` tells the user how to obtain more
+// precise quantiles. It is included only if some quantiles were omitted for being too imprecise.
 func (r *result) notes(hint string) []string {
 	notes := []string{suppressionNote}
 	add := func(text string, args ...any) {
