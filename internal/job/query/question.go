@@ -57,7 +57,7 @@ type Days struct {
 // Part defines one table of the result. The table has a cell for each combination of values of the
 // By columns.
 type Part struct {
-	By       []string  `json:"by,omitempty"` // columns to group by; the time column is grouped by day
+	By       []string  `json:"by,omitempty"` // columns to group by; times are grouped by day
 	Measures []Measure `json:"measures,omitempty"`
 }
 
