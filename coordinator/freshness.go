@@ -98,9 +98,9 @@ func (u *freshnessChecker) awaitFounding(ctx context.Context) {
 }
 
 // checkReplayed returns an error if the latest background check found that this coordinator may be
-// out of date. Just after startup, it waits for the first such check. Before that check, the Raft
-// log may be only partly replayed. The state could then lack members and tokens, or show finished
-// rounds as open.
+// out of date. Just after startup, it waits for the first check to finish. Until then, the Raft log
+// may be only partly replayed, so the state could lack members and tokens, or show finished rounds
+// as open.
 func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
 	freshnessChanged, _ := u.status()
 	if !u.hasChecked() {

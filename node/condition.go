@@ -53,9 +53,8 @@ func (n *Node) mayReportDataMetrics() bool {
 }
 
 // mayReportRelease reports whether the node may currently send metrics for a release. Metrics are
-// forbidden for releases of masked, private or unknown jobs. A poll reply identifies such releases
-// only among the versions that the node listed in the poll. For any other version, mayReportRelease
-// therefore returns false.
+// forbidden for releases of masked, private or unknown jobs. The coordinators check this only for
+// the versions that the node listed in its poll, so the result is false for any other version.
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
 	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
@@ -69,9 +68,9 @@ func (n *Node) mayReportRelease(model string, version uint64) bool {
 func (n *Node) modelReports() []*choirv1.ModelReport {
 	p := n.permission.Load()
 	reports := n.releases.ModelReports(!p.isValid() || !p.metricsAllowed)
-	// The coordinators interpret the VerifiedOnly flag as meaning that the node's rows are
-	// protected (see Trainer.ProtectsRows). Here the rows are not protected and the node is only
-	// waiting for permission to report metrics, so clear the flag.
+	// Clear the VerifiedOnly flag if the node is merely waiting for permission to report metrics.
+	// Otherwise the coordinators would wrongly conclude that its rows are protected (see
+	// Trainer.ProtectsRows).
 	if !p.isValid() && !n.trainer.ProtectsRows() {
 		for _, m := range reports {
 			m.VerifiedOnly = false

@@ -240,9 +240,9 @@ func (n *Node) connectAdapter() {
 	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Prune
 }
 
-// openErasure sets up the erasure and expiry of rows, and connects the eraser to every component
-// that holds data derived from rows. The machine argument is the system clock itself, unlike
-// deps.Now, which may have been corrected.
+// openErasure sets up the erasure and expiry of rows. It connects the eraser to every component
+// that holds data derived from rows. `machine` returns the raw system time, whereas deps.Now may
+// have been corrected.
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
 		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },

@@ -21,8 +21,8 @@ func (s *State) PresentRoster() audit.Roster {
 }
 
 // extendChain appends the current roster to RosterChain, unless it is already there. Nodes use the
-// chain to verify each roster from the one before it. The initial roster has no predecessor, so it
-// is not added.
+// chain to verify each roster against the previous one. The initial roster has no predecessor, so
+// it is not added.
 func (t *transition) extendChain(resignation []byte) {
 	n := len(t.RosterChain)
 	if !protocol.RosterChain.In(t.Speaks()) || t.Voters == 0 ||

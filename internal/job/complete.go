@@ -14,7 +14,7 @@ import (
 	"choir.example/model"
 )
 
-// Basis holds everything that a job's defaults depend on, apart from the job's own keys.
+// Basis holds everything that a job's defaults depend on, apart from the settings in the job file.
 type Basis struct {
 	Schema *schemas.Schema // nil if the examples are not table rows
 	// Start holds the settings of the release that the job starts from. It is nil if there is no
@@ -25,18 +25,19 @@ type Basis struct {
 	Lines map[string]int
 	// LegacyDefaults selects the defaults of protocol version 2, which older nodes support.
 	LegacyDefaults bool
-	// SharedOnly selects the defaults from before protocol version 4: personal models and the
-	// gate_answers setting are off unless the job file turns them on.
+	// SharedOnly selects the defaults that applied before protocol version 4. Personal models and
+	// the gate_answers setting are then off, unless the job file turns them on.
 	SharedOnly bool
-	// Codec makes adaptive quantisation of updates (the adaptive codec) the default, where it is
-	// suitable. It has no effect on a job that configures compression itself. Experiments leave it
-	// false.
+	// Codec, if true, makes the job compress its updates with adaptive quantisation by default,
+	// where that is suitable. It has no effect if the job sets its own compression. Experiments
+	// leave it false.
 	Codec bool
 	// HadCodec is true if this job is a new version of an existing job that uses adaptive
 	// quantisation (the adaptive codec).
 	HadCodec bool
-	// Coarse makes "coarse" the default of compression.histograms, which gives smaller updates. It
-	// applies only to tree models that use the adaptive codec. Experiments leave it false.
+	// Coarse, if true, makes compression.histograms default to "coarse", which gives smaller
+	// updates. It applies only to tree models that use adaptive quantisation. Experiments leave it
+	// false.
 	Coarse bool
 }
 
@@ -80,7 +81,8 @@ func (d Description) Complete(b Basis) Description {
 // FamilyPart returns the capabilities that the job's model family needs and offers.
 func (d *Description) FamilyPart() capability.Part { return family.Part(d.Family(d.Architecture)) }
 
-// HasDefaultSettings reports whether the job leaves architecture, local and strategy unset.
+// HasDefaultSettings reports whether the job sets none of the sections `architecture`, `local` and
+// `strategy`.
 func (d *Description) HasDefaultSettings() bool {
 	return isUnspecified(d.Architecture) &&
 		reflect.ValueOf(d.Local).IsZero() && reflect.ValueOf(d.Strategy).IsZero()
@@ -171,8 +173,8 @@ func (d *Description) limitLeafSize() {
 
 // completeCohort sets the defaults of minimum_cohort and over_selection_percent for a masked job.
 // The minimum cohort defaults to the smallest number of nodes whose sum may be unmasked. If the
-// goal is close to the minimum cohort, even one node that declines could make an attempt fail. The
-// job then invites 25% more nodes than the minimum cohort.
+// goal is close to that minimum, a single declining node could make an attempt fail. To prevent
+// this, such a job invites 25% more nodes than the minimum.
 func (d *Description) completeCohort(b Basis) {
 	m := mechanism.MasksOf(d.Privacy)
 	if !m.On {

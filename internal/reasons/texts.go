@@ -16,8 +16,8 @@ var texts = map[Code]string{
 		"the node",
 	TablesOnly:     "the node's trainer may read only the node's tables",
 	MaskingRefused: "%s",
-	// The message says "if" because choir job show may not have the trainer's output. Coordinators
-	// keep the output for less time than this message, and may never have received it.
+	// This message does not promise that `choir job show` has the trainer's output. The
+	// coordinators may never have received the output, or may already have discarded it.
 	TrainerFailedShared: "the node's trainer failed; see the node's log, or run choir job show as " +
 		"an operator (it shows the trainer's last output if a coordinator received it)",
 
@@ -99,8 +99,8 @@ var texts = map[Code]string{
 	NotReady: "not ready: %s",
 	NoLeader: "not ready: %s",
 
-	// The texts below are used only for display. Each of these codes also has a fixed sentence in
-	// legacy.go, which is stored and sent to other machines instead.
+	// The texts below are only displayed. What is stored and sent to other machines for these
+	// reason codes is their unchanging text in legacy.go.
 	TrainingDiverged: "the node's training diverged",
 	NoTable:          "the node has no table %s",
 	NoColumn:         "the node's table %s has no column %s",

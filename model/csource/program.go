@@ -19,7 +19,7 @@ var routines string
 // program accumulates the C code being generated. $ is a placeholder for the name prefix.
 type program struct {
 	tables    strings.Builder // constant arrays
-	functions strings.Builder // exported functions other than predict
+	functions strings.Builder // exported C functions other than predict()
 	body      strings.Builder // body of predict
 	count     int             // number of tables and vectors declared so far
 	stack     int             // total size of predict's local arrays, in bytes
@@ -38,7 +38,7 @@ type vector struct {
 // isZero reports whether element i is known to be always 0.
 func (v vector) isZero(i int) bool { return v.zero != nil && v.zero[i] }
 
-// emit adds a statement to predict.
+// emit appends a statement to the generated C function predict().
 func (p *program) emit(format string, args ...any) {
 	for line := range strings.SplitSeq(fmt.Sprintf(format, args...), "\n") {
 		p.body.WriteString("  " + line + "\n")

@@ -11,8 +11,8 @@ func depthwiseOf(
 	}
 }
 
-// winogradOf wraps the assembly Winograd transforms, which must be passed in the order of their
-// output counts: 2, 4 and 6 vectors.
+// winogradOf wraps the three assembly Winograd transforms in one function. Pass the transforms that
+// output 2, 4 and 6 vectors, in that order.
 func winogradOf(
 	f ...func(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn, groups, n int),
 ) func(dst, src Grid, rows, outputs, n int) {

@@ -3,10 +3,13 @@ package kernel
 // LSTMGrad computes the backward step of an LSTM cell, c = f·lastC + i·g and h = o·tanh(c), for one
 // example with at most 2^16 units.
 //
-// On entry, gates holds i, o, f and g; on return, it holds the gradients of their pre-activations.
-// On entry, dc holds the gradient of c from the next time step; on return, it holds the gradient of
-// lastC. For the first time step, lastC is nil and dc is undefined on return. dh is the gradient of
-// h. dh and spare may be overwritten. Every slice except gates has one value per unit.
+//   - `gates` holds i, o, f and g. They are replaced by the gradients of their pre-activations.
+//   - `dc` holds the gradient of c from the next time step. It is replaced by the gradient of
+//     lastC.
+//   - `dh` holds the gradient of h. Both `dh` and `spare` may be overwritten.
+//
+// For the first time step, lastC is nil and `dc` is undefined on return. Every slice except `gates`
+// has one value per unit.
 func LSTMGrad(gates, tanhC, lastC, dh, dc, spare []float32) {
 	h := len(dc)
 	in, out, forget, g := gates[:h], gates[h:2*h], gates[2*h:3*h], gates[3*h:4*h]

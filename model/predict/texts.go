@@ -11,7 +11,7 @@ type textEncoder interface {
 	Round(text string) (_ textvalue.Rounded, cut bool)
 }
 
-// encodedColumn is a column that names an encoder.
+// encodedColumn is a text column whose texts an encoder converts to embedding vectors.
 type encodedColumn struct {
 	name     string
 	from, to int // the column occupies row[from:to]

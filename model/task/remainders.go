@@ -7,15 +7,14 @@ import (
 	"choir.example/model"
 )
 
-// Squared errors are summed as fixed-point numbers, which are too coarse for errors below a
-// hundredth of the label's standard deviation. The low bits that this truncates from each squared
-// error are called its remainder, and are summed separately.
+// Squared errors are summed as fixed-point numbers. These are too coarse for errors below 1% of the
+// label's standard deviation. The truncated low bits of each squared error (its remainder) are
+// therefore summed separately.
 //
-// Evaluation.Sums cannot get a new element for the remainders, because it is added to the sums of
-// older nodes. The remainders are therefore stored at the index sumIntervals, which otherwise
-// counts prediction intervals. To distinguish the two uses, remainderMark is added to each
-// remainder. A sum of remainders then exceeds the number of examples, which a count of intervals
-// never does.
+// Evaluation.Sums must keep its length to stay compatible with older nodes. The remainders
+// therefore reuse the element at sumIntervals, which otherwise counts prediction intervals. To tell
+// the two uses apart, remainderMark is added to each remainder. A sum of remainders is then greater
+// than the number of examples, and a count of intervals never is.
 const (
 	remainderBits = 25 // number of low bits of a squared error that are summed separately
 	remainderMark = 2

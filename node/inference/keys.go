@@ -7,9 +7,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// errNoKey is returned if Deps.NeedKeys is set and a row has no key. The key is needed to detect
-// duplicates. An imported file can instead be compared with earlier files, but that does not work
-// for rows that arrive in small batches.
+// errNoKey is returned if Deps.NeedKeys is set and a row has no value in the key column. Rows that
+// arrive in small batches need a key, because their duplicates cannot be detected in any other way.
 var errNoKey = errors.New("the node's privacy policy requires a key for rows and feedback, " +
 	"because each duplicate of a row would spend privacy budget again")
 
@@ -25,9 +24,9 @@ func (d *Deps) checkKeyed(own *schemas.Schema) error {
 	return nil
 }
 
-// checkKeys returns an error if the server requires row keys and a row in the feedback has none.
-// The prediction id cannot replace the key for detecting duplicates, because a client may request
-// several predictions for the same event.
+// checkKeys returns an error if the server requires a key column and a feedback row has no value in
+// it. Duplicates cannot be detected by prediction id instead, because a client may request several
+// predictions for the same event.
 func (d *Deps) checkKeys(own *schemas.Schema, outcomes []outcome) error {
 	if !d.NeedKeys {
 		return nil

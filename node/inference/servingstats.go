@@ -41,8 +41,8 @@ type servingStats struct {
 	byModel map[string]*servingCounter
 }
 
-// servingCounter holds a model's reported canary statistics, and the recent outcomes that are not
-// included in them yet; see minFeedbackBatch.
+// servingCounter holds the statistics that the node reports for a model during a canary rollout.
+// Recent prediction outcomes are kept separately until there are minFeedbackBatch of them.
 type servingCounter struct {
 	Serving
 	recent model.Evaluation
@@ -87,9 +87,9 @@ func (s *Server) Servings() []Serving {
 	return out
 }
 
-// count calls the add function with the canary statistics of the release r. It does nothing if no
-// statistics are being collected for the model, or if they belong to a newer release. If r is newer
-// than the release that they belong to, the statistics are reset first.
+// count updates the canary statistics of release r by passing them to `add`. It does nothing if the
+// model's statistics are not being collected, or belong to a newer release than r. If they belong
+// to an older release, it resets them first.
 func (v *servingStats) count(r *release, add func(*servingCounter)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -35,9 +35,9 @@ func (k KeptHead) Verify(root *x509.Certificate) error {
 // KeptHeads holds the log heads that a node has saved. It contains no secrets.
 type KeptHeads struct {
 	Newest KeptHead
-	Root   string // fingerprint of the root that Newest was verified with
-	// Proves is true once the federation has used protocol version 3. From then on, coordinators
-	// must prove to the node that each new log head extends the saved one.
+	Root   string // fingerprint of the root certificate used to verify the newest head
+	// Proves is true if the coordinators must prove that each new log head extends the saved one.
+	// It is set once the federation has used protocol version 3.
 	Proves bool
 	Fork   []KeptHead // two conflicting heads if a fork was detected; otherwise empty
 	// Lost holds earlier log heads, oldest first. Each covers records that were lost when the

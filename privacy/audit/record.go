@@ -245,9 +245,9 @@ func MaskingReason(reason string) bool {
 	return false
 }
 
-// Graver reports whether the first incident reason is more severe than the second. The second is
-// empty if there was no earlier incident. If a node has several incidents in one attempt, each is
-// recorded only if it is more severe than the previous one.
+// Graver reports whether the incident reason `reason` is more severe than the earlier reason
+// `than`, which may be empty. A node's further incidents in an attempt are recorded only if they
+// are more severe than the previous one.
 func Graver(reason, than string) bool { return severity(reason) > severity(than) }
 
 func severity(reason string) int {

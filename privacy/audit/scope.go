@@ -45,7 +45,7 @@ type Condition struct {
 	Values []string `json:"values"`
 }
 
-// IsZero reports whether the scope is empty, which means that the log does not record it.
+// IsZero reports whether the scope is empty. An empty scope is omitted from the audit log.
 func (s *Scope) IsZero() bool { return reflect.ValueOf(*s).IsZero() }
 
 func (s *Scope) visit(v visitor) {
@@ -135,9 +135,9 @@ func (l Limits) LastDay() string {
 	return time.UnixMilli(l.Until * dayMS).UTC().Format(time.DateOnly)
 }
 
-// CheckLimits validates the limits of an officer's approval. The added argument is the number of
-// rounds that operators have added to the job so far. The approval must state the same number.
-// Otherwise the officer has not seen all the added rounds.
+// CheckLimits validates the limits of an officer's approval. `added` is the number of rounds that
+// operators have added to the job so far. The approval must state the same number, which shows that
+// the officer knew about all of those rounds.
 func (r *Decision) CheckLimits(added uint64) error {
 	switch l := r.Limits; {
 	case l == Limits{}:
@@ -160,9 +160,9 @@ func (j *jobHistory) addRounds(n uint64) {
 	j.approved = j.approved && (n == 0 || !j.limits.Set)
 }
 
-// checkScope checks that a new round stays within the job's terms. The round may not wait for more
-// updates than the terms allow, and the job may not exceed its number of training rounds. The round
-// number cannot be used for the second check, because evaluation rounds also have numbers.
+// checkScope checks that a new round stays within the job's terms. The terms limit the round's goal
+// and the job's number of training rounds. Training rounds are counted separately, because the
+// round number also includes evaluation rounds.
 func (j *jobHistory) checkScope(r *RoundOpened) error {
 	if j.terms == nil || j.terms.Scope.IsZero() {
 		return nil

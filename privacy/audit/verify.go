@@ -146,8 +146,9 @@ func (r *Report) root(b *Bundle, h *history, fingerprint string) {
 	founding := seal.Fingerprint(b.Root)
 	roots := h.roots
 	if len(roots) == 0 || roots[0].Fingerprint != founding {
-		// The log has no valid first record, or that record names a different root than the bundle
-		// does. The "signatures" check reports the problem, so continue with the bundle's root.
+		// The log's first record is invalid, or names a different root certificate than the bundle
+		// does. The "signatures" check already reports this, so continue with the bundle's root
+		// certificate.
 		roots = []RootReport{{Fingerprint: founding}}
 	}
 	i := slices.IndexFunc(roots, func(x RootReport) bool { return x.Fingerprint == fingerprint })

@@ -16,14 +16,14 @@ import (
 const ProbeSize = sha256.Size + ed25519.SignatureSize
 
 // probePeers sets the size of the synthetic group in the masking test (see Node.MaskZeros). The
-// tested node adds the pairwise masks of this many peers, and subtracts those of as many more.
-// Masks are applied in batches (see lanes), and this value tests one full and one partial batch in
-// each direction.
+// tested node adds this many pairwise masks, and subtracts the same number. Masks are applied in
+// batches of size `lanes`, so this value tests both a full and a partial batch.
 const probePeers = lanes + 1
 
-// MaskZeros masks a vector of zeros with public secrets, to test whether the node computes masks
-// correctly. Pass the result, which is as large as the masked input, to SignProbe. The result
-// depends only on the View that Mask used, so a coordinator cannot influence it.
+// MaskZeros tests whether the node computes masks correctly, by masking a vector of zeros with
+// publicly known secrets. Pass the result to SignProbe. The result is as large as a masked input.
+// It depends only on the View that the node used for its real input, so a coordinator cannot
+// influence it.
 func (n *Node) MaskZeros() ([]byte, error) {
 	if n.step < masked {
 		return nil, errStep
@@ -31,7 +31,8 @@ func (n *Node) MaskZeros() ([]byte, error) {
 	return n.view.maskZeros(), nil
 }
 
-// SignProbe signs the hash of the result of MaskZeros, and returns the message for View.CheckProbe.
+// SignProbe signs a hash of the masking test result, which comes from MaskZeros. View.CheckProbe
+// verifies the returned message.
 func (n *Node) SignProbe(zeros []byte) ([]byte, error) {
 	if n.step < masked {
 		return nil, errStep
@@ -40,8 +41,8 @@ func (n *Node) SignProbe(zeros []byte) ([]byte, error) {
 	return sign(n.config.Key, "probe", n.view.digest, hash[:]), nil
 }
 
-// maskZeros computes the result of the masking test (see Node.MaskZeros). It uses a separate digest
-// that is derived from v's, so the result is not a valid masked input in any round.
+// maskZeros computes the result of the masking test (see Node.MaskZeros). The test uses a different
+// digest from the real View, so its result is not a valid masked input in any round.
 func (v *View) maskZeros() []byte {
 	made := &View{layout: v.layout, digest: digest("probe view", v.digest[:])}
 	seed := made.digest[:]

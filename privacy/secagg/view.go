@@ -29,12 +29,12 @@ func (g *Group) View(sharers Set, l Layout) (*View, error) {
 	return &View{g, sharers, l, digest("view", g.setup[:], g.work[:], facts)}, nil
 }
 
-// Digest returns a hash that identifies the view.
+// Digest returns a hash that identifies this View.
 func (v *View) Digest() [32]byte { return v.digest }
 
-// ReadInput decodes and checks the result of a member's Node.Mask. The caller must have
-// authenticated the sender, because a masked input has no signature of its own. The returned sum
-// retains payload.
+// ReadInput decodes and checks a member's masked input, as produced by Node.Mask. The caller must
+// have authenticated the sender, because a masked input has no signature of its own. The returned
+// Sum keeps a reference to `payload`.
 func (v *View) ReadInput(member int, payload []byte) (*Sum, error) {
 	s, err := DecodeSum(payload)
 	switch {
@@ -55,7 +55,8 @@ func outcome(view [32]byte, survivors Set) [32]byte {
 	return digest("survivors", view[:], le.AppendUint64(nil, uint64(survivors)))
 }
 
-// CheckConfirmation verifies the result of a member's Prepared.Confirmation.
+// CheckConfirmation verifies a member's signed confirmation of the set of survivors. The message
+// comes from Prepared.Confirmation.
 func (v *View) CheckConfirmation(member int, survivors Set, msg []byte) error {
 	return v.checkSigned("confirmation", member, survivors, msg, 0)
 }
@@ -78,9 +79,9 @@ func (v *View) checkSigned(what string, member int, survivors Set, msg []byte, s
 }
 
 // Certificate combines the survivors' confirmations into proof that they agree on who is in the
-// sum. The coordinator sends the result to every survivor, which passes it to Prepared.Unmask. The
-// confirmations must have passed CheckConfirmation. Only as many of them as the threshold requires
-// are included.
+// sum. It includes only the threshold number of confirmations, which must have passed
+// CheckConfirmation. The coordinator sends the result to every survivor, which passes it to
+// Prepared.Unmask.
 func (g *Group) Certificate(confirmations Messages) ([]byte, error) {
 	signers := confirmations.Senders().first(g.Threshold())
 	if err := g.checkQuorum("confirmations", signers, g.all()); err != nil {

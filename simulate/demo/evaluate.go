@@ -163,7 +163,7 @@ func (d *demo) evaluateVariants(ctx context.Context) error {
 			d.result.Trained = slices.Insert(d.result.Trained, 0, evaluated)
 			d.addCurvePoint(d.cfg.Rounds, v.Evaluation)
 			if p := d.result.Privacy; p != nil {
-				// The ratio is always defined, because the demo's test rows include positive labels.
+				// This cannot fail, because the demo's test rows include positive labels.
 				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(),
 					m.Statistics, all[0].Held)
 			}

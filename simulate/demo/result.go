@@ -34,7 +34,7 @@ type DemoResult struct {
 	Learning []Learnt     `json:"-"` // learning curve, from the untrained to the final model
 	Outputs  []Output     `json:"-"` // outputs of the example prediction
 
-	// learning curve in the older format, which holds only binary classification metrics
+	// Curve is the learning curve in the older format, which supports only binary classification.
 	Curve []CurvePoint `json:"-"`
 	// Local holds the mean metrics of the local models.
 	Local   Validated   `json:"-"`
@@ -92,8 +92,8 @@ func (r *DemoResult) fillLegacyFields() {
 // description returns the demo that ran.
 func (r *DemoResult) description() *Description { return cmp.Or(r.About, descriptions[0]) }
 
-// SumsGap returns a sentence about how far the primary metric, as computed from the nodes' summed
-// evaluations, is from its exact value.
+// SumsGap returns a sentence that states the approximation error of the primary metric. The error
+// arises because the metric is computed from the nodes' summed evaluations.
 func (r *DemoResult) SumsGap() string {
 	a := r.description()
 	return fmt.Sprintf("%s computed from %s differs from the exact value by %s",

@@ -29,7 +29,7 @@ const warningLogInterval = time.Minute
 // RateLimitedWarning returns a function that logs a warning at most once a minute, with the number
 // of warnings skipped since the last one.
 func RateLimitedWarning(log *slog.Logger, text string) func(error) {
-	var mu sync.Mutex // guards the variables last and kept
+	var mu sync.Mutex // guards `last` and `kept`
 	var last time.Time
 	kept := 0
 	return func(err error) {

@@ -18,9 +18,9 @@ import (
 // planSets returns the available nodes that a masked job's next round may invite. It also reports
 // whether that round is the job's first to use fixed sets.
 //
-// Nodes with an older protocol version cannot contribute to the evaluation of a fixed set. If there
-// are too few such nodes to form their own set, they would have to share a set with newer nodes. To
-// avoid that, they are not invited to rounds that would put them in such a set.
+// A node with an older protocol version cannot contribute to a fixed set's evaluation, so it should
+// not share a set with newer nodes. If there are too few older nodes to form their own set, they
+// are left out of rounds that would mix them with newer nodes.
 func planSets(
 	s *state.State, j *state.Job, all presence.Statuses, nodes selection,
 ) (begins bool, free []string) {
@@ -54,9 +54,10 @@ func nextWholeSets(j *state.Job) [][]string {
 	return j.WholeIn(kind, key.GetRound())
 }
 
-// barredSuccessors returns the nodes that have taken over the rows of a fixed set's member, and
-// therefore cannot be invited. If they formed a new set, its sum could be subtracted from that of
-// the existing set. The result is nil unless the job's next round requires complete sets.
+// barredSuccessors returns the nodes that cannot be invited because they have taken over the rows
+// of a node in a fixed set. Those rows would otherwise appear in two sums, and subtracting the sums
+// could reveal individual values. It returns nil unless the job's next round requires complete
+// fixed sets.
 func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	if len(nextWholeSets(j)) == 0 {
 		return nil
@@ -64,9 +65,9 @@ func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	return s.Successors(j)
 }
 
-// formGroups assigns the nodes that have sent their keys to masking groups and fixed sets. It is
-// used for the current round. It is also used to prepare the next round, which must then be of the
-// same kind, such as training.
+// formGroups assigns nodes to masking groups and fixed sets, once they have sent their public keys.
+// It can also prepare the groups of the next round, if that round is of the same kind (such as
+// training) as the current one.
 func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcement) (k fixedKeys) {
 	s := m.Replica.State()
 	j, terms, own := s.Jobs[m.job], updatecodec.Terms(m.declared.Masks), m.initial.Masks
@@ -88,10 +89,10 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 	return k
 }
 
-// evaluates reports whether enough nodes have sent their keys for a masked round to produce an
-// evaluation. A fixed set contributes an evaluation only if all of its members participate. The
-// first nodes to respond may reach the round's goal and still leave most sets incomplete. The round
-// therefore waits until the members of complete sets make up half of the goal.
+// evaluates reports whether enough nodes have sent their public keys for a masked round to produce
+// an evaluation. A fixed set contributes an evaluation only if all of its members participate.
+// Reaching the round's goal is not enough, because most sets could still be incomplete. The
+// complete sets must together contain at least half as many nodes as the goal.
 func (m maskedAggregation) evaluates(
 	r *state.Round, k fixedKeys, nodes []*secagg.Announcement,
 ) bool {

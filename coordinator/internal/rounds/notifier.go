@@ -36,9 +36,9 @@ func (n *Notifier) Notify() {
 	}
 }
 
-// ShouldNotify reports whether a change to the replicated state may allow the coordinator to
-// respond to nodes that are waiting in a poll or in a step of a masked round. It returns false for
-// committed batches and enrolments, which make up nearly all changes in a large fleet.
+// ShouldNotify reports whether a change to the replicated state should wake up waiting nodes. These
+// are nodes that are blocked in a poll or in a step of a masked round. It returns false for
+// enrolments and committed batches of updates, which are nearly all changes in a large federation.
 func ShouldNotify(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return a.Attempts() == b.Attempts() && isCollecting(a) == isCollecting(b) &&

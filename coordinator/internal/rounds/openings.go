@@ -9,14 +9,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Openings records when this coordinator saw each job's current attempt open, and in which Raft
-// term. The term is needed because an attempt's time limit starts again when the leader changes.
+// Openings records the time and Raft term in which this coordinator saw each job's current attempt
+// begin. The term is needed because an attempt's time limit restarts when the leader changes.
 type Openings struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]Opening
 }
 
-// Opening records when this coordinator saw an attempt open.
+// Opening records the time at which this coordinator saw an attempt begin.
 type Opening struct {
 	id   attempt.ID
 	At   time.Time
@@ -41,8 +41,8 @@ func (o *Openings) Forget(job string) {
 	delete(o.byJob, job)
 }
 
-// Of returns when this coordinator saw an attempt open, or the zero Opening if it has no record of
-// the attempt.
+// Of returns the time at which this coordinator saw an attempt begin. It returns the zero Opening
+// if the attempt was not recorded.
 func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -52,15 +52,14 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 	return Opening{}
 }
 
-// RemainingMs returns the maximum number of milliseconds that a node has left for an attempt. The
-// speaks argument is the node's protocol version. The result is at least 1, because 0 means
-// unknown.
+// RemainingMs returns the maximum number of milliseconds that a node has left for an attempt.
+// `speaks` is the node's protocol version. The result is at least 1, because 0 means unknown.
 func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
 	whole := job.DurationMs
 	if protocol.ExtendedAttempts.In(speaks) {
-		// An attempt may last up to LongestMs while nodes make progress, but usually ends earlier.
-		// Only newer nodes are given this longer limit, because an older node would not notice the
-		// early end.
+		// An attempt can be extended up to LongestMs, but usually ends earlier. Nodes with an older
+		// protocol version would not notice that it had ended, so only newer nodes are told this
+		// longer limit.
 		whole = max(whole, job.LongestMs)
 	}
 	open := rs.Openings.Of(key)

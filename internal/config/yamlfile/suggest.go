@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// suggestKey returns the hint for an unknown key. If the key is valid in a nested section, the hint
-// names that section. Otherwise it suggests a similar key. There is one exception: if the key's
-// plural is valid in the current section (seeds for seed), the hint always suggests a similar key.
+// suggestKey returns the hint for an unknown YAML key. If the key belongs in a nested section, the
+// hint names that section. Otherwise it suggests a similar key. A key that only lacks a final "s"
+// ("seed" for "seeds") is always treated as a misspelling.
 func suggestKey(key string, fields []Field) string {
 	var known, sections []string
 	for _, f := range fields {

@@ -119,9 +119,8 @@ func (g *Growth) commit() {
 	}
 }
 
-// endNulls is called at the end of a row. It clears the record of the row's words, such as None,
-// that were read as missing values. If its argument is true, it first adds those words to each
-// column's total.
+// endNulls is called at the end of a row. It forgets which of the row's words, such as "None", were
+// read as missing values. If `counts` is true, it first adds those words to each column's total.
 func (g *Growth) endNulls(counts bool) {
 	const shown = 5
 	for k := 0; g.nullInRow && k < len(g.nulls); k++ {
@@ -173,7 +172,7 @@ func (g *Growth) lists(k int) bool {
 	return g.schema.Grow && len(c.Categories) > 0 && c.Part == ""
 }
 
-// read parses a string or JSON value for column k and stores the result in the into slice.
+// read parses a string or JSON value for column k and stores the result in `into`.
 func (g *Growth) read(k int, v any, into []float64) (err error) {
 	if text, is := wordIn(v); is && g.lists(k) {
 		into[0], err = g.word(k, text)
@@ -290,8 +289,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 }
 
 // withoutPlaceholders rewrites the error for a value v that column c rejected. The column may
-// contain placeholders for removed categories, which users must not see. The new error is produced
-// from a copy of the column without the placeholders.
+// contain placeholders for removed categories, and the new error does not show them to the user.
 func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	if err == nil || !slices.ContainsFunc(c.Categories, schemas.IsPlaceholder) {
 		return err
@@ -301,9 +299,9 @@ func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	return cmp.Or(schemas.FromJSON(&shown, v, make([]float64, 1)), err)
 }
 
-// checkNoOutcome decides whether a word such as None, which is not among the label's categories,
-// can be read as a missing label. It returns an error if the word could also be the name of a new
-// class. A wrong guess would either drop the class or train on rows whose outcome is not known yet.
+// checkNoOutcome handles a word such as "None" that is not one of the label's categories. It
+// returns nil if the word clearly means a missing label, and an error if it could be a new class.
+// Guessing wrongly would either drop a class or train on rows that have no label yet.
 func checkNoOutcome(label *schemas.Column, word string) error {
 	switch strings.ToUpper(word) {
 	// Only software writes these words, so they always mean a missing label.
@@ -368,9 +366,8 @@ func (g *Growth) add(k int, word string) float64 {
 	return x
 }
 
-// raiseHistories is called when a column's maximum id has grown. Some sequence columns hold a
-// history of that column's ids. raiseHistories raises their maximum too, so that they can hold the
-// new ids.
+// raiseHistories is called when the maximum id of a column has grown. It applies the new maximum to
+// every sequence column that holds a history of those ids.
 func (g *Growth) raiseHistories(of *schemas.Column) {
 	for k := range g.schema.Columns {
 		if c := &g.schema.Columns[k]; c.Kind == schemas.Sequence && c.Of == of.Name &&
@@ -389,8 +386,9 @@ func (g *Growth) widen(k int, v any, into []float64) bool {
 		return false
 	case g.schema.Image != nil && schemas.FillsPixel(g.schema, k):
 		return false
-	// A column that was taken for boolean may really be a count that was only 0 or 1 so far. If the
-	// column is optional, read larger integers as missing instead of rejecting the row.
+	// A column that was inferred to be boolean may really be a count whose values were all 0 or 1
+	// so far. If the column is optional, treat larger integers as missing instead of rejecting the
+	// row.
 	case c.Kind == schemas.Boolean:
 		count := schemas.Column{Kind: schemas.ID, Min: 2, Max: schemas.MaxID, Required: true}
 		if !schemas.IsOptional(g.schema, &c) || schemas.FromJSON(&count, v, into) != nil {
@@ -477,9 +475,8 @@ func (g *Growth) Outdated(later *schemas.Schema) bool {
 		})
 }
 
-// extends reports whether the first column could be a later version of the second. The only
-// differences allowed are those that result from adding rows to the table or removing rows from it,
-// such as new categories or a wider range.
+// extends reports whether column c could be a later version of the column `was`. It allows only
+// differences that result from adding or removing rows, such as new categories or a wider range.
 func extends(c, was schemas.Column) bool {
 	n := len(was.Categories)
 	if !c.Hashed && n <= len(c.Categories) && slices.EqualFunc(c.Categories[:n], was.Categories,
@@ -493,7 +490,8 @@ func extends(c, was schemas.Column) bool {
 	return reflect.DeepEqual(c, was)
 }
 
-// adopt re-encodes the values of column k in place, from another schema (from) to g's schema.
+// adopt converts the values of column k in place. They are encoded for the schema `from`, and adopt
+// re-encodes them for g's schema.
 func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error) {
 	c := &from.Columns[k]
 	if schemas.Gathered(c) {
@@ -515,8 +513,8 @@ func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error
 		}
 	}
 	if c.Kind == schemas.Sequence && slices.ContainsFunc(values, math.IsNaN) {
-		// An id in the sequence has become a missing value. Clear the sequence, which is later
-		// rebuilt from the table's rows.
+		// The conversion turned an id in this sequence into a missing value. Clear the whole
+		// sequence; it is rebuilt later from the table's rows.
 		clear(values)
 	}
 	return err

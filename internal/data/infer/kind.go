@@ -15,10 +15,9 @@ import (
 const (
 	// With fewer rows than this, the uniqueness and frequencies of values are not meaningful.
 	fewRows = 5
-	// If a column's values contain digits, and more than this many are distinct, they may be ids
-	// rather than classes.
+	// A column with more distinct values than this may hold ids rather than classes.
 	fewIDs       = 50
-	fewNumbers   = 10 // maximum number of distinct numbers that may be classes
+	fewNumbers   = 10 // a column with at most this many distinct numbers may hold classes
 	minCoverage  = .7 // minimum fraction of a column's values that its categories must cover
 	maxHashedIDs = 1_000_000
 	bucketsPerID = 4 // hash buckets per distinct id, to keep collisions rare
@@ -90,9 +89,9 @@ func (p *profile) handleConstant() {
 	}
 }
 
-// isDay reports whether the single value of a constant time column is the date that the rows
-// describe. It returns false for a placeholder such as 9999-12-31, and for a timestamp with a time
-// of day other than midnight.
+// isDay is called for a time column that has the same value in every row. It reports whether that
+// value is plausibly the day that the rows describe. It returns false for a placeholder such as
+// 9999-12-31, and for a time of day other than midnight.
 func (p *profile) isDay() bool {
 	times, texts := sortedNumbers(p.sampled(schemas.Time)), p.distinct(1)
 	if len(times) == 0 || len(texts) == 0 || p.clock || p.fits(schemas.Numeric) && !p.header.Time ||
@@ -197,9 +196,10 @@ func (p *profile) inferFromWords(rows int) {
 	}
 }
 
-// isText reports whether the values are free text. In scripts without spaces, two characters count
-// as one word. Short phrases that repeat, or a small set of long phrases, are classes rather than
-// text, unless they are conversational.
+// isText reports whether the column holds free text, judging mainly by the number of words per
+// value. In languages written without spaces, two characters count as one word. Short phrases that
+// repeat, or a small set of long phrases, are classes rather than text. Questions and requests are
+// an exception (see isConversational).
 func (p *profile) isText() bool {
 	words := float64(p.values+p.blanks+p.unspaced/2) / float64(p.values)
 	different := p.words == nil || len(p.words) > schemas.MaxCategories ||
@@ -223,8 +223,8 @@ func (p *profile) isConversational() bool {
 // asText sets that limit high enough for most values.
 func (p *profile) asText() {
 	const (
-		// A text yields about 1.5 n-grams per letter. Doubling that leaves space for texts of twice
-		// the mean length.
+		// perLetter is the number of n-grams to allow per letter of an average text. A letter
+		// yields about 1.5 n-grams, so texts of twice the average length still fit.
 		perLetter = 3
 		step      = 32
 	)
@@ -268,7 +268,8 @@ func (p *profile) asCategory(rows int) bool {
 			words, covered = append(words, word), covered+n
 		}
 	}
-	// If more than a quarter of the values look personal, the others may be personal too.
+	// Give up if more than a quarter of the values look personal, because the others may be
+	// personal too.
 	if len(words) == 0 || len(words) > schemas.MaxCategories || 3*withheld > len(words) ||
 		float64(covered) < minCoverage*float64(p.values-p.nullWords) {
 		return false

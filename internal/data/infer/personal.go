@@ -17,16 +17,16 @@ import (
 
 const (
 	maxInspected = 300 // number of distinct values inspected per column
-	// Values such as "Second Class" look like people's names. A column with at most this many
-	// distinct ones is assumed to hold classes.
+	// A column with at most this many distinct values is assumed to hold classes, even if values
+	// such as "Second Class" look like people's names.
 	fewWords = 12
 	// If a column's values have at least this many characters on average, it is treated as free
 	// text rather than personal data, even if it contains addresses.
 	sentenceRunes = 80
 )
 
-// personalValues returns the kind of personal data that the column's values clearly are, or "" if
-// they do not look personal.
+// personalValues returns the kind of personal data that the column clearly contains, or "" if its
+// values do not look personal.
 func (p *profile) personalValues() string {
 	values := p.distinct(maxInspected)
 	if p.runes >= sentenceRunes*p.values {
@@ -95,9 +95,9 @@ func (p *profile) mayBePersonal() bool {
 		(len(values) > fewWords || p.header.Name || p.header.Empty)
 }
 
-// isOpaqueKey reports whether word looks like a machine-generated id. A frequent value in a column
-// with few distinct values counts as a class instead, unless the column's name suggests a person,
-// contact details or a transaction.
+// isOpaqueKey reports whether `word` looks like a machine-generated id. If the word is frequent and
+// the column has few distinct values, it is taken to be a class instead. That exception does not
+// apply if the column's name suggests people, contact details or transactions.
 func (p *profile) isOpaqueKey(word string) bool {
 	const often = 20 // A value must occur in at least this many rows to count as a class.
 	h := p.header
@@ -115,8 +115,8 @@ func (p *profile) listable(word string) bool {
 	case p.header.Thing():
 		return true
 	}
-	// Reject machine-generated ids and people's names. Values of two characters do not count as
-	// names, because most such Chinese words only happen to start like a name.
+	// Reject machine-generated ids and people's names. A two-character value is not treated as a
+	// name, because many ordinary two-character Chinese words start with a surname.
 	return !p.isOpaqueKey(word) && !(coltype.Named(word) && utf8.RuneCountInString(word) > 2)
 }
 
@@ -160,9 +160,9 @@ func (d *drafter) hidePrivateValues() {
 		}
 		p.private = map[string]bool{}
 		for word := range first {
-			// A value is private if only one person has it. If the sample covers just part of the
-			// file, a single occurrence is too little evidence, because other people may have the
-			// value in the remaining rows.
+			// A value is private if only one person has it. If only part of the file was sampled,
+			// the value must also occur more than once. A single occurrence is weak evidence,
+			// because the unsampled rows may have it too.
 			p.private[word] = !shared[word] && (rows[word] > 1 || len(p.sample) == d.rows)
 		}
 		if !p.asCategory(d.rows) {

@@ -11,8 +11,9 @@ func NoEncoder(c *Column, place string) error {
 		"--out small, then use small/student.safetensors", c.Name, c.Encoder, place)
 }
 
-// WithoutEncoder returns the [NoEncoder] error for the first column that has an encoder, or nil if
-// there is none. s may be nil.
+// WithoutEncoder checks that a schema can be used where text encoders are unavailable. It returns
+// the [NoEncoder] error for the first column that needs one, or nil if no column does. s may be
+// nil.
 func WithoutEncoder(s *Schema, place string) error {
 	for i := 0; s != nil && i < len(s.Columns); i++ {
 		if c := &s.Columns[i]; c.Encoder != "" {

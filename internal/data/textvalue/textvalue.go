@@ -19,16 +19,16 @@ import (
 const (
 	// MaxBytes is the maximum length of a stored text. Longer texts are truncated.
 	MaxBytes = 3072
-	// Values is the minimum number of values in a column that stores texts.
+	// Values is the minimum number of float64 values that a row needs to store one text.
 	Values = 1 + MaxBytes/packed
 	// MaxDim is the maximum dimension of a vector.
 	MaxDim = 1024
 
-	packed    = 6 // bytes per float64 value
+	packed    = 6 // bytes of data packed into each float64
 	vectorTag = -.5
 )
 
-// Form identifies what a text column's values contain.
+// Form identifies how a row represents a text, for example as raw bytes or as an embedding vector.
 type Form int
 
 // The forms that a text column's values can have; see the package comment.
@@ -36,10 +36,10 @@ const (
 	Missing Form = iota
 	Hashes
 	Text
-	Vector // used only in memory; tables never store rows in this form
+	Vector // an embedding vector; used only in memory and never stored
 )
 
-// FormOf returns the form of a column's values.
+// FormOf returns how the text in `values` is represented.
 func FormOf(values []float64) Form {
 	switch first := values[0]; {
 	case first == vectorTag:
@@ -107,7 +107,7 @@ func Round(vector []float32) Rounded {
 	return r
 }
 
-// PutVector overwrites values with a vector.
+// PutVector packs the embedding vector r into `values`, overwriting their contents.
 func PutVector(values []float64, r Rounded) {
 	clear(values)
 	scale := uint32(r[0]) | uint32(r[1])<<8 | uint32(r[2])<<16 | uint32(r[3])<<24
@@ -115,8 +115,8 @@ func PutVector(values []float64, r Rounded) {
 	pack(values[2:], r[4:])
 }
 
-// VectorOf unpacks the vector in values, which must have the form Vector, and writes it to into,
-// multiplied by gain.
+// VectorOf unpacks the embedding vector in `values`, multiplies it by `gain`, and stores the result
+// in `into`. FormOf(values) must be Vector.
 func VectorOf(values []float64, into []float32, gain float32) {
 	scale := float32(values[1]) * gain
 	for i := 0; i < len(into); i += packed {
@@ -127,8 +127,8 @@ func VectorOf(values []float64, into []float32, gain float32) {
 	}
 }
 
-// IsValid reports whether values of the form Text or Vector are well-formed. dim is the dimension
-// of the column's vectors, or 0 if the column has none.
+// IsValid reports whether `values` holds a well-formed packed text or embedding vector. dim is the
+// dimension of the column's vectors, or 0 if the column has none.
 func IsValid(values []float64, dim int) bool {
 	if FormOf(values) == Vector {
 		return dim > 0 && values[1] >= 0 && values[1] <= 1 && holds(values[2:], dim)

@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// minSurpriseFew is the significance threshold of checkFewRows: -ln(p) for a probability of one in
-// a thousand. That is strict enough for a warning, because few numbers reach this test.
+// minSurpriseFew is the significance threshold of checkFewRows, expressed as -ln(p) with p = 0.001.
+// Few numbers are tested, so this level is strict enough for a warning.
 const minSurpriseFew = 6.9
 
 // checkFewRows looks for a few numbers that are in a different unit, such as those from one sales
@@ -31,8 +31,8 @@ func (p *History) checkFewRows(s *histogram) *Warning {
 		confirmed := func(other *histogram) bool {
 			return s.share(g) < 4*other.share(other.tail(step-sign*driftSteps, sign))
 		}
-		// Skip outliers that repeat the same few values in many rows. They are probably the prices
-		// of an expensive product, not a different unit.
+		// Ignore outliers if they are just a few values that repeat in many rows. These are
+		// probably the prices of an expensive product, not amounts in a different unit.
 		if g.n <= outliers.n || 50*g.n < s.n || g.n >= minDistinct*len(g.values) ||
 			sign*(g.median-typical.median) < jumpSteps || s.share(g) < 4*past.share(known) ||
 			confirmed(&p.before) || confirmed(&p.batches) {
@@ -56,13 +56,13 @@ func (p *History) checkFewRows(s *histogram) *Warning {
 		earlierRows).withRows(outliers.n)
 }
 
-// formSurprise measures how unusual the format of the outliers is, as -ln of the probability that
-// it arose by chance. If sign is 1, it tests whether the large outliers are all integers, like
-// cents among euros. If sign is -1, it tests whether the small outliers all have decimals.
+// formSurprise measures how unusual the outliers' format (integer or decimal) is. The result is
+// -ln(p), where p is the probability of that format arising by chance. If `sign` is 1, it tests
+// whether the large outliers are all integers, like cents among euros. If `sign` is -1, it tests
+// whether the small outliers all have decimals.
 //
-// It returns 0 unless that format is rare among the earlier numbers. It must also be rare among the
-// earlier numbers on the outliers' side of the median, because expensive items often have round
-// prices.
+// It returns 0 if the format is common among the earlier numbers. Expensive items often have round
+// prices, so it also returns 0 if the format is common on just the outliers' side of the median.
 func (s *histogram) formSurprise(outliers, typical summary, sign int) float64 {
 	like := func(g summary) int {
 		if sign < 0 {

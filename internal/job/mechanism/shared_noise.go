@@ -8,13 +8,14 @@ import (
 	"choir.example/internal/job/capability"
 )
 
-// Shared noise means that the nodes of a masked job divide the differential privacy noise among
-// themselves. Each node adds noise of variance σ²/hide_among to its sum of clipped gradients, and
-// masks the result. Every unmasked sum includes at least hide_among honest nodes, and therefore the
-// full variance σ² (Kairouz, Liu and Steinke 2021, "The Distributed Discrete Gaussian Mechanism for
-// Federated Learning with Secure Aggregation"). There are two differences from the paper. A node
-// rounds its whole sum once, to the nearest point of the quantisation grid. The modulus is also
-// large enough that sums never wrap around.
+// With shared noise, each node of a masked job adds only part of the differential privacy noise.
+// Let σ² be the required variance, and h the job's hide_among setting. Each node adds noise of
+// variance σ²/h to its sum of clipped gradients, and masks the result. Every unmasked sum includes
+// at least h honest nodes, so its noise has the full variance σ² (Kairouz, Liu and Steinke 2021,
+// "The Distributed Discrete Gaussian Mechanism for Federated Learning with Secure Aggregation").
+//
+// There are two differences from the paper. First, a node rounds its whole sum once, to the nearest
+// point of the quantisation grid. Second, the modulus is so large that sums never wrap around.
 //
 // A round has a single training step, so a row or user affects only the gradients of its own node.
 // That node samples its batch in secret, so Poisson sampling amplifies privacy just as it does when
@@ -70,10 +71,10 @@ func checkShared(p Privacy) error {
 type Grid struct {
 	Clip      int64 // the clip norm
 	Deviation int64 // the standard deviation of one node's noise
-	// Sum bounds each coordinate of the gradient sum, and Noise bounds each coordinate of the
-	// noise. A node clamps the two separately and then adds them. The bounds add up to
-	// MaxCoordinate, so the result is always in range. No choice of rows can therefore cause an
-	// overflow, get the update rejected, or affect the checksums in the masked update.
+	// Sum is the limit for each coordinate of the gradient sum, and Noise is the limit for each
+	// coordinate of the noise. A node clamps both before adding them. The two limits add up to
+	// MaxCoordinate, so the result is always in range. A node's data therefore cannot cause an
+	// overflow, get its update rejected, or affect the update's checksums.
 	Sum, Noise int64
 }
 
@@ -81,10 +82,10 @@ const (
 	// MaxCoordinate is the largest magnitude of a coordinate in an update.
 	MaxCoordinate = 1 << 23
 	// MaxSampled limits the expected number of rows or users in one node's training step with
-	// shared noise. A node that samples more scales its gradient sum down, as it does when it
-	// exceeds weight_cap. The limit keeps the sum within the range of the quantisation grid. Even
-	// if all gradients point in the same direction, that range is four times the sum's average
-	// coordinate.
+	// shared noise. A node that samples more than this scales its gradient sum down, as it does for
+	// weight_cap. This keeps the sum within the range of the quantisation grid. That range is four
+	// times the sum's average coordinate even in the worst case, where all gradients point in the
+	// same direction.
 	MaxSampled = 1 << 15
 	// tailDeviations is the number of standard deviations at which the noise is truncated. A sample
 	// exceeds it with probability 1e-57.
@@ -99,10 +100,10 @@ const (
 // SharedGrid returns the quantisation grid for a job with shared noise, given the model's number of
 // parameters.
 //
-// Rounding to the grid can increase one row's effect on the gradient sum by up to √parameters grid
-// steps. Nodes compensate by reducing the clip norm by that amount. SharedGrid picks the coarsest
-// grid for which the reduction is at most 1/32 of the clip norm. If the noise would overflow that
-// grid, it picks a coarser one.
+// Rounding to the grid can increase one row's effect on the gradient sum by up to sqrt(parameters)
+// grid steps. Nodes compensate by reducing the clip norm by that amount. SharedGrid refines the
+// grid until this reduction is at most 1/32 of the clip norm. It stops earlier if the noise would
+// overflow a finer grid.
 func SharedGrid(p Privacy, parameters int) (Grid, error) {
 	if err := Check(p); err != nil {
 		return Grid{}, err

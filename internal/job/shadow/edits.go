@@ -61,9 +61,9 @@ type editor struct {
 // is included in the edit, because starting a new edit would take at least as many bytes.
 const minCopyRun = 4
 
-// compare appends the edits that turn old into next, which are two versions of a model file's
-// header or of one tensor. It compares bytes at equal offsets only, so it does not detect data that
-// has moved.
+// compare appends the edits that turn `old` into `next`. These are two versions of a model file's
+// header, or of one tensor. It only compares bytes at the same offset, so it does not detect data
+// that has moved.
 func (e *editor) compare(old, next []byte) {
 	n := min(len(old), len(next))
 	for at := 0; at < n; {
@@ -90,8 +90,8 @@ func (e *editor) replace(dropped int, with []byte) {
 	e.out, e.unchanged = append(e.out, with...), 0
 }
 
-// edit applies the next difference, which is a list of edits, and returns a new file. The new file
-// is at most as long as the old file plus the difference.
+// edit applies the next list of edits to a model file, and returns the result as a new file. The
+// result grows by at most the size of that list.
 func (a *applier) edit(file []byte) ([]byte, error) {
 	next := make([]byte, 0, len(file)+len(a.rest))
 	for a.rest = a.rest[1:]; ; {

@@ -7,7 +7,8 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// textColumn is the position of a raw text among a row's features; see textvalue.Features.
+// textColumn records which of a row's features hold the raw text of a column; see
+// textvalue.Features.
 type textColumn struct {
 	Name  string `json:"name"` // name of the column
 	From  int    `json:"from"`
@@ -19,8 +20,8 @@ type textColumn struct {
 var errNoTexts = errors.New("the job's rows contain texts, but the process did not declare " +
 	"support for texts; upgrade the trainer's choir.py, or see docs/how-to/trainer.md")
 
-// SetSchema sets the schema of the session's rows, which determines where the trainer finds raw
-// texts among a row's features. The default is the model's schema. view may be nil.
+// SetSchema sets the schema of the session's rows, which defaults to the model's schema. It
+// determines which of a row's features the trainer reads as raw text. The argument may be nil.
 func (s *Session) SetSchema(view *schemas.Schema) {
 	s.texts = nil
 	if view == nil || view.Inputs() != textvalue.Inputs {

@@ -22,8 +22,8 @@ type PendingUpdate struct {
 	separateEvaluations *PendingUpdate
 }
 
-// NewPending validates and copies an update. seed is the node's seed for this round. It is the same
-// in every attempt, so that a retry gives the same model.
+// NewPending validates and copies an update. `seed` is the node's random seed for this round. The
+// seed is the same in every attempt, so that a retry gives the same model.
 func (r Round) NewPending(u *fedavg.Update, seed uint64) (*PendingUpdate, error) {
 	if err := u.Check(r.Shape); err != nil {
 		return nil, err
@@ -62,8 +62,8 @@ func (h *PendingUpdate) Evaluated() bool {
 	return len(h.update.Evaluations) > 0 && !slices.ContainsFunc(h.update.Evaluations, empty)
 }
 
-// Encode masks the update and returns the payload that the node signs. The secure aggregation
-// session n must already have decrypted the secret shares from the other sharers. A session can
+// Encode masks the update and returns the payload that the node signs. n is the node's secure
+// aggregation session, which must already have decrypted its peers' secret shares. A session can
 // mask only one update.
 func (h *PendingUpdate) Encode(
 	head fedavg.Header, n *secagg.Node, sharers secagg.Set,
@@ -71,9 +71,9 @@ func (h *PendingUpdate) Encode(
 	return h.EncodeIn(head, n, sharers, 0)
 }
 
-// EncodeIn is like Encode, but also appends the node's evaluations, which are masked so that they
-// can be summed only over the node's fixed set. The set argument identifies the members of that
-// fixed set within the node's group. It is 0 if the node has no fixed set.
+// EncodeIn is like Encode, but also appends the node's evaluations. They are masked so that only
+// their sum over the node's fixed set can be unmasked. `set` lists the group members that belong to
+// that fixed set. It is 0 if the node has no fixed set.
 func (h *PendingUpdate) EncodeIn(
 	head fedavg.Header, n *secagg.Node, sharers, set secagg.Set,
 ) ([]byte, error) {
@@ -109,7 +109,7 @@ func (h *PendingUpdate) input(f *frame) secagg.Input {
 // Unmasked computes the sum of one group's updates without masking them. The result is
 // bit-identical to that of secure aggregation.
 //
-// The weighted values are rounded to multiples of unit (see secagg.Group.Unit). If evaluates is
+// The weighted values are rounded to multiples of `unit` (see secagg.Group.Unit). If `evaluates` is
 // true, the sum includes evaluations. Call ForGroup first if some members of the group have dropped
 // out. Unmasked returns secagg.ErrWrapped if a sum of compressed vectors overflows.
 func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*fedavg.Sum, error) {

@@ -32,9 +32,12 @@ const itemsHint = "for each row, write the k best items followed by their k scor
 	`scores, items = logits.topk(50); numpy.save(path, torch.cat([items, scores], 1).numpy())`
 
 // ReadItems reads a recommender's rankings from a CSV or .npy file, which must have the given
-// number of rows. Each line holds either k items and their k scores, in either order, or one score
-// for every id starting at 0. Items are written as they are in the label column. An item whose
-// score is -inf or empty is omitted.
+// number of rows. Each line has one of two layouts:
+//
+//   - k items followed by their k scores, or the scores followed by the items.
+//   - One score for every item id, starting at id 0.
+//
+// Items must be spelt as in the label column. An item whose score is -inf or empty is omitted.
 func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) {
 	file, err := readFile(path)
 	if err != nil {
@@ -84,7 +87,7 @@ func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error)
 
 // cell is one field of a CSV file or one element of a .npy array.
 type cell struct {
-	text   string  // empty in a .npy file
+	text   string  // text of a CSV field; empty for a .npy element
 	number float64 // NaN if the text is not a number
 }
 
@@ -195,8 +198,8 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 	const sampleLines = 100
 	width := len(all.at(first))
 	k, dense := width/2, width == int(c.Max)+1
-	// A line may list k items and then their k scores, or the scores first. front stays true while
-	// the first half of every sampled line could be items. back does the same for the second half.
+	// A line may list k items and then their k scores, or the scores first. `front` stays true if
+	// the first half of every sampled line could be items, and `back` if the second half could.
 	front, back := width%2 == 0, width%2 == 0
 	for i := first; i < min(all.n, first+sampleLines); i++ {
 		line := all.at(i)
@@ -217,9 +220,9 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 		"id from 0 to %d", format.Count(width, "value"), int(c.Max))
 }
 
-// onlyItems detects a file that lists items but no scores. It reports whether the lines with an
-// index in [from, to) contain only distinct items, optionally padded with 0 or -1. Integer scores,
-// such as counts, can look like items. They are recognised because they decrease along every line.
+// onlyItems detects a file that lists items but no scores. It reports whether every line in the
+// range [from, to) contains only distinct items, optionally padded with 0 or -1. Integer scores can
+// look like item ids, so a half of the columns that decreases in every line is taken to be scores.
 func (c catalogue) onlyItems(all lines, from, to int) bool {
 	k, longest := len(all.at(from))/2, 0
 	falling := func(a, b cell) int { return cmp.Compare(b.number, a.number) }
@@ -243,9 +246,9 @@ func (c catalogue) onlyItems(all lines, from, to int) bool {
 	return longest > k && !frontFalls && !backFalls
 }
 
-// mayBeItems reports whether the cells could be a list of items, that is, whether they are all
-// names or integers. A line of the right length could instead hold one score for every id. Set
-// orScores to true for such a line; the cells must then also be distinct.
+// mayBeItems reports whether the cells could be a list of items, which means that they are all
+// names or integers. Set orScores if the line's length also fits a list with one score per item.
+// The cells then count as items only if they are all distinct.
 func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	seen := map[cell]bool{}
 	for _, x := range cells {

@@ -8,8 +8,8 @@ import (
 	"sort"
 )
 
-// vocabulary is a sorted list of the tokeniser's pieces (words and parts of words). Tables
-// describes its binary layout.
+// vocabulary is a sorted list of the tokeniser's pieces (words and parts of words). See the Tables
+// type for its binary layout.
 type vocabulary struct{ pieces, entries []byte }
 
 const entryBytes = 16

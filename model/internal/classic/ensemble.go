@@ -162,7 +162,8 @@ func (r *graphReader) readLegacyEnsemble(
 	if err != nil || !allHaveLen(len(modes), trees, ids) || slices.Contains(modes, int64(modeMember)) {
 		return nil, cmp.Or(err, errTrees)
 	}
-	// places maps a tree id and node id to the node's index plus 1, so that 0 means absent.
+	// `places` maps a (tree id, node id) pair to the tree node's index plus 1, so that 0 means
+	// absent.
 	places := make(map[[2]int64]int, len(ids))
 	for i, tree := range trees {
 		places[[2]int64{tree, ids[i]}] = i + 1
@@ -254,8 +255,8 @@ func (e *ensemble) readSets(sets []float32) (ok bool) {
 	return true
 }
 
-// scores returns the ensemble's output, which has the given number of scores. It adds the base
-// values to them and then applies the named post_transform.
+// scores returns the ensemble's output, which consists of `count` scores. It adds the offsets in
+// `base` to the scores, and then applies the given ONNX post_transform.
 func (e *ensemble) scores(count int, base []float32, aggregate, transform string) (value, error) {
 	if e.average = aggregate == "AVERAGE"; !e.average && aggregate != "SUM" {
 		return value{}, fmt.Errorf("aggregate_function is %.40s; expected SUM or AVERAGE", aggregate)

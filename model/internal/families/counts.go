@@ -24,16 +24,17 @@ const (
 	MixedKind  = "mix-counts"
 )
 
-// counts is the model family that predicts the next item of a history from how often items followed
-// each other. For each item it stores the items that most often occur near it (its neighbours) and
-// their relative frequencies (shares). Each item in a history votes for its neighbours with these
-// shares, and newer items have more weight. The remaining probability is spread according to a base
-// distribution: the scores of a network if there is one, and item popularity otherwise. The outputs
-// are log probabilities.
+// counts is the model family that predicts the next item of a history from co-occurrence counts.
+// For each item, it stores the items that most often occur near it (its neighbours), and their
+// relative frequencies.
 //
-// One round collects the counts (see pairTally). If there is a network, the other rounds train the
-// network without the counts. The counts include the network's own training examples, so a network
-// that was trained with them would rely on them too much.
+// To predict, each item in the history votes for its neighbours in proportion to these frequencies.
+// Newer items have more weight. The votes are mixed with a neural network's scores, or with item
+// popularity if there is no network. The outputs are log probabilities.
+//
+// One round collects the counts (see pairTally). The other rounds train the network, if there is
+// one, without using the counts. The counts include the network's own training examples, so the
+// network would otherwise learn to rely on them too much.
 type counts struct {
 	name                 string
 	items, maxNeighbours int
@@ -61,10 +62,10 @@ const (
 	// MaxCountedItems is the maximum number of items in a recommender that uses co-occurrence
 	// counts. The limit exists because nodes send a count for every pair of items.
 	MaxCountedItems = 5000
-	// A prediction mixes co-occurrence frequencies with a second distribution. These constants are
-	// the largest fraction of the probability that comes from the frequencies. standaloneWeight
-	// applies if the second distribution is item popularity, and mixedWeight if it comes from a
-	// neural network.
+	// A prediction is a weighted mix of co-occurrence frequencies and a second distribution. These
+	// constants are the maximum weight of the frequencies. standaloneWeight applies when they are
+	// mixed with item popularity, and mixedWeight when they are mixed with a neural network's
+	// output.
 	standaloneWeight = .99
 	mixedWeight      = .75
 	// minProbability is a lower bound on probabilities that keeps their logarithms finite.
@@ -162,9 +163,9 @@ func (c *counts) checkTables(s *schemas.Schema) error {
 	return c.base.CheckTables(s)
 }
 
-// split divides the co-occurrence parameters into three tensors: the relative frequencies (shares)
-// and the ids (neighbours) of the items that occur most often near each item, and the popularity of
-// each item.
+// split divides the co-occurrence parameters into three tensors. For each item, `neighbours` lists
+// the items that occur near it most often, and `shares` holds their relative frequencies. The third
+// tensor holds each item's popularity.
 func (c *counts) split(counted []float32) (shares, neighbours, popularity []float32) {
 	n := c.items * c.maxNeighbours
 	return counted[:n], counted[n : 2*n], counted[2*n:][:c.items]

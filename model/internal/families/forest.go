@@ -24,7 +24,8 @@ var forestPart = capability.Part{Role: capability.Family, Key: "architecture", N
 	Offers: capability.Native, Protocol: protocol.Trees.Version(), Inputs: schemas.InputsRawNaN,
 	Instead: "train new trees with architecture: {name: trees}"}
 
-// importedForest is the family of imported tree ensembles. Rounds never change their parameters.
+// importedForest is the model family of imported tree ensembles. Training never changes these
+// models.
 type importedForest struct{ forest.Shape }
 
 // ForestSpec returns the architecture of a forest, without a loss.
@@ -96,7 +97,8 @@ func (f importedForest) onnx(g *onnx.Graph, weights []onnx.Weight, input onnx.Va
 	for _, w := range weights {
 		params, names = append(params, w.Floats...), append(names, g.AddWeight(w))
 	}
-	depths, _ := f.View(params).Depths() // Export has already validated the parameters
+	// cannot fail: the parameters were validated at the start of the export
+	depths, _ := f.View(params).Depths()
 	// If every tree is a single leaf, the depth is 0. Use 1 instead, so that the ONNX graph still
 	// uses all of the forest's tensors.
 	return f.ONNX(g, names, int(cmp.Or(slices.Max(depths), 1)), input.Name)

@@ -73,8 +73,8 @@ func parametricReLU(f *formula, c *call, x value) value {
 	return f.where(x, x, f.mul(x, c.args[1]))
 }
 
-// power imports Pow. It supports integer and half-integer exponents, which multiplications and a
-// square root can express for any base.
+// power imports the ONNX operator Pow. It supports integer and half-integer exponents, which it
+// computes with multiplications and a square root.
 func power(f *formula, c *call, x value) value {
 	const limit = 8
 	exponent := f.asFloats(c.args[1])
@@ -146,8 +146,8 @@ func compare(f *formula, c *call) value {
 	return f.mask(f.sub(a, b), 0, 1)
 }
 
-// mask tests x > 0 elementwise and returns a boolean tensor. The second argument is the result
-// where the test is true, and the third is the result where it is false. Each must be 0 or 1.
+// mask returns a boolean tensor whose elements are `above` where x > 0, and `otherwise` elsewhere.
+// Both arguments must be 0 or 1.
 func (f *formula) mask(x value, above, otherwise float32) value {
 	y := f.where(x, scalar(above), scalar(otherwise))
 	if f.err == nil {
@@ -156,10 +156,10 @@ func (f *formula) mask(x value, above, otherwise float32) value {
 	return y
 }
 
-// roundsInputs reports whether choir may compute v from the model's inputs with different rounding
-// than the ONNX graph. This can change the result of a comparison, because raw inputs often lie
-// exactly on a threshold. Weighted sums rarely do, so the result is false if v depends on a weight
-// matrix.
+// roundsInputs reports whether choir may round differently from the ONNX graph when it computes v
+// from the model's inputs. Raw inputs often lie exactly on a threshold, so different rounding can
+// change the result of a comparison. Weighted sums rarely lie on a threshold, so roundsInputs
+// returns false if v depends on a weight matrix.
 func (f *formula) roundsInputs(v value) (rounds bool) {
 	if v.layer == nil || f.err != nil {
 		return false

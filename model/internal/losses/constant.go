@@ -2,13 +2,12 @@ package losses
 
 import "math"
 
-// BestConstant returns the constant outputs that minimise the named loss. It returns nil if the
-// best outputs are zeros or are not known for the loss. The shares argument holds the relative
-// frequency of each class, measured on the given number of rows. It is nil for a numeric label,
-// which is standardised and assumed to be normally distributed.
+// BestConstant returns the constant outputs that minimise the named loss. It returns nil if those
+// outputs are all zero or are unknown.
 //
-// Half a row is added to each class count, so that an unseen class is unlikely but can still be
-// learnt.
+// `shares` holds the relative frequency of each class, and `rows` is the total number of rows. Half
+// a row is added to each class, so that an unseen class can still be learnt. For a numeric label,
+// `shares` is nil, and the label is assumed to have a standard normal distribution.
 func BestConstant(name string, outputs int, shares []float64, rows int64) (out []float64) {
 	logShare := func(class int) float64 { return math.Log(shares[class] + .5/float64(rows)) }
 	if l, ok := parseIntervalLoss(name); ok {

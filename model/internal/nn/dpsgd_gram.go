@@ -6,14 +6,14 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Ghost clipping computes the norm of a gradient without materialising the gradient. A dense layer
-// multiplies input rows a by its weights; in a convolution, the rows are the windows. If d holds
-// the rows' deltas, the squared norm of the gradient is Σ (a_i·a_j + 1)(d_i·d_j), where the 1
-// accounts for the bias (Goodfellow 2015 for one row; Li et al. 2022, §4).
+// Ghost clipping computes the norm of a gradient without computing the gradient itself. Let a_i be
+// a row of a dense layer's input, or one window of a convolution's input. Let d_i be the gradient
+// of the corresponding output. The squared norm of the layer's gradient is then Σ (a_i·a_j +
+// 1)(d_i·d_j). The 1 accounts for the bias (Goodfellow 2015 for one row; Li et al. 2022, §4).
 //
-// This costs rows² dot products. In a layer with many rows and few weights, such as a convolution
-// over a large image, the gradient is smaller than these Gram matrices, so the layer materialises
-// the gradient instead (Bu, Mao and Xu 2022, "mixed ghost clipping").
+// This needs a dot product for every pair of rows. A layer with many rows and few weights, such as
+// a convolution over a large image, therefore computes the gradient directly instead (Bu, Mao and
+// Xu 2022, "mixed ghost clipping").
 
 // gram holds the dimensions of the matrix product that a layer computes for one privacy unit
 // (example or user). For a grouped convolution, it describes a single group.
@@ -36,7 +36,7 @@ func gramOf(l layer, n int) gram {
 func (g gram) isCheaper() bool {
 	const (
 		maxRows = 32
-		call    = 128 // fixed overhead of two dot product calls
+		call    = 128 // fixed cost of calling the dot product function twice
 	)
 	return g.rows == 1 || g.rows > 1 && g.rows <= maxRows &&
 		g.rows*g.rows*(g.inputs+g.outputs+call) <= 4*g.inputs*g.outputs
@@ -82,9 +82,9 @@ func (c *conv) appendWindows(to []float32, p *pass, group int) []float32 {
 // imprecise, which happens if the rows' gradients largely cancel each other or if a row of d is
 // extremely small.
 func (g gram) norm(a []float32, d kernel.Matrix) (squares float64, ok bool) {
-	// If the rows' gradients cancel each other, the sum of their norms is much larger than the norm
-	// of their sum. This constant limits the square of that ratio, which is at most n for n
-	// orthogonal gradients.
+	// cancellation limits how much the rows' gradients may cancel each other out. It is the maximum
+	// value of (sum of norms / norm of sum)². For comparison, n orthogonal gradients give at most
+	// n.
 	const cancellation = 64
 	lengths := 0.0 // sum of the rows' gradient norms
 	for i := range g.rows {

@@ -23,8 +23,8 @@ type Predictor struct {
 	pool   sync.Pool // additional *workspace values for concurrent calls
 }
 
-// Limits on the number of examples that a Predictor handles at once. A batch should fit in one
-// core's cache, and batches above predictBatch do not speed up matrix products any further.
+// These constants limit the number of examples that a Predictor handles at once. A batch should fit
+// in one core's cache, and batches larger than predictBatch do not make matrix products any faster.
 const (
 	predictBatch  = 64
 	predictValues = 1 << 18 // maximum number of values per batch in the widest layer
@@ -132,8 +132,8 @@ func (c winogradConv) forward(p *pass) {
 type workspace struct {
 	batch  int
 	passes []pass
-	// input points to the input slices of the layers that read the network's input. Predict sets
-	// these slices to the caller's data.
+	// input holds a pointer to the input slice of each layer that reads the network's input.
+	// Predict uses the pointers to pass the caller's data to those layers.
 	input []*[]float32
 }
 
@@ -168,9 +168,9 @@ func (p *Predictor) workspace() *workspace {
 	return w
 }
 
-// outputBuffers allocates an output buffer for each node that does not share its input's memory. A
-// node reuses the buffer of an output that is no longer needed. It picks the most recently freed
-// buffer, which is the most likely to be in the cache.
+// outputBuffers allocates an output buffer for each layer that does not share its input's memory.
+// Buffers are reused once their contents are no longer needed. The most recently freed buffer is
+// reused first, because it is the most likely to be in the CPU cache.
 func (n *Network) outputBuffers(batch int) [][]float32 {
 	lastReader, slots := make([]int, len(n.nodes)), make([]int, len(n.nodes))
 	for i := range n.nodes {

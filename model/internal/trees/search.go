@@ -11,14 +11,12 @@ import (
 const (
 	// minChildHessian is the minimum sum of Hessians on each side of a split.
 	minChildHessian = 1
-	// The search for a categorical split sorts the categories by their gradient sum divided by
-	// their Hessian sum. smoothing is added to the divisor, which moves the ratios of rare
-	// categories towards 0.
+	// smoothing makes rare categories less extreme in the search for a categorical split. The
+	// search sorts the categories by gradient sum / (Hessian sum + smoothing).
 	smoothing = 10
-	// categoryPenalty is subtracted, per category, from the gain of a categorical split. Even if
-	// the label is independent of the category, the best split has some gain by chance, and this
-	// constant is the mean of that gain per category. It is (E|z|)² for a standard normal z, in
-	// units of the gradient variance.
+	// categoryPenalty is subtracted from the gain of a categorical split, once per category. It is
+	// the average gain that a category yields by chance when it is unrelated to the label. Its
+	// value is (E|z|)² for a standard normal z, in units of the gradient variance.
 	categoryPenalty = 2 / math.Pi
 )
 
@@ -31,22 +29,21 @@ type splitSearch struct {
 	minWeight float64 // minimum sum of Hessians on each side of a split
 	noise     float64 // gradient variance per unit of Hessian
 
-	// The fields below describe the current tree node and input. Gradients are centred, so that
-	// they add up to 0 over all cells.
-	// sums holds one histogram for each gradient that is used to choose splits (see
-	// maxSplitGradients).
+	// The fields below describe the current tree node and input. `sums` holds one histogram for
+	// each gradient that is used to choose splits (see maxSplitGradients). The gradients are
+	// centred, so each histogram's gradients add up to 0.
 	sums  [maxSplitGradients][]gradSums
 	all   sideSums
 	order []int
 	ratio []float64
 }
 
-// sideSums holds the sums over the cells on one side of a split. It has one entry for each gradient
-// that is used to choose splits (see maxSplitGradients).
+// sideSums holds the gradient and Hessian totals for one side of a split. It has one entry for each
+// gradient that is used to choose splits (see maxSplitGradients).
 type sideSums [maxSplitGradients]gradSums
 
-// bestSplit returns the split of a tree node with the highest gain, or the zero split if no split
-// has a gain.
+// bestSplit finds the highest-gain split for a tree node. It returns the zero value if no split has
+// a positive gain.
 func (s *splitSearch) bestSplit(level, place int) (best split) {
 	limit := 1e-9 // minimum gain, chosen to exceed rounding errors
 	for _, h := range s.levels[level] {

@@ -59,13 +59,12 @@ func roundMagnitude(size float64) float64 {
 	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
 }
 
-// medians uses a column's quantiles to compute lower and upper bounds on the median magnitude of
-// its values. A value between two quantiles is rounded down for the lower bound, and up for the
+// medians computes lower and upper bounds on the median magnitude of a column's values from its
+// quantiles. A value between two quantiles is rounded down for the lower bound, and up for the
 // upper bound.
 //
-// The bounds use the 45th and 55th percentiles instead of the 50th. If half of the rows are in
-// euros and half in cents, the bounds therefore include both, and neither half is reported as
-// unusual.
+// The bounds are the 45th and 55th percentiles. If half of the rows are in euros and half in cents,
+// this range covers both units, so neither half is reported as unusual.
 func medians(seen schemas.Seen) validate.TypicalRange {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
@@ -136,12 +135,12 @@ func (m moments) lowerBound(c *schemas.Column) float64 {
 }
 
 // upperBound returns an approximate upper bound on the median magnitude of a column's values. It
-// divides the mean by the estimated skew. A single outlier can cause arbitrary skew, so this
-// divisor is capped.
+// divides their mean by the estimated ratio of mean to median (the skew). The skew is capped,
+// because a single outlier can make it arbitrarily large.
 //
-// The cap is raised if this node's mean (from own) is at least 13 times the mean of m. Such a gap
-// suggests that this node uses another unit, such as cents. The skew of m is then assumed to come
-// from a second node with that unit.
+// `own` describes this node's values. If their mean is at least 13 times the mean of m, this node
+// probably uses another unit, such as cents. The cap is then raised, because the skew may come from
+// a second node that uses the same unit.
 func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) float64 {
 	mean, counted := math.Abs(m.sum)/m.n, 2.
 	if own.n >= minValues/2 && own.sum/own.n >= 13*mean {
@@ -150,8 +149,8 @@ func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) f
 	switch {
 	case m.n < minValues:
 		return 0
-	// The column can be negative, so its mean does not indicate its magnitude: signs cancel out,
-	// and n includes the zeros. Use the root mean square instead.
+	// Positive and negative values cancel out, so the mean of this column does not show its
+	// magnitude. Use the root mean square instead.
 	case c.Min < 0:
 		return math.Sqrt(max(m.squares/m.n, 0) + seen.Blur)
 	case mean < 2*seen.Grain:
@@ -160,9 +159,9 @@ func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) f
 	return untransformed(c, mean) / min(m.skew(), counted)
 }
 
-// noisedBounds returns bounds on the median magnitude of a column from differentially private
-// statistics. To allow for the noise, it widens the bounds by the effect that 100 rows with extreme
-// values could have.
+// noisedBounds estimates bounds on the median magnitude of a column's values from differentially
+// private statistics. To allow for the noise, it widens the bounds as if 100 rows had extreme
+// values.
 func noisedBounds(c *schemas.Column, seen schemas.Seen) validate.TypicalRange {
 	const rows = 100
 	m := momentsOf(c, seen)

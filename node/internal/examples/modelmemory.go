@@ -11,8 +11,8 @@ import (
 // model loading and local training need memory only temporarily, so they wait for each other
 // instead of being rejected. As a result, whether work is rejected never depends on timing.
 
-// Served returns the memory, in bytes, that is reserved for serving the given model (own) and for
-// serving all other models (others).
+// Served returns the number of bytes reserved for serving the given model, and the total reserved
+// for serving all other models.
 func (p *Pool) Served(model string) (own, others int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,9 +48,9 @@ func (p *Pool) CheckModel(bytes, held int64) error {
 // Fits reports whether models with the given total size in bytes fit in the budget.
 func (b Budget) Fits(models int64) bool { return !b.Explicit || models <= b.forModels() }
 
-// ModelMemoryError returns the error for models whose total size in bytes exceeds the budget. The
-// what argument describes the models. The otherwise argument suggests a fix other than raising the
-// budget.
+// ModelMemoryError returns the error for models whose total size in bytes exceeds the memory
+// budget. In the message, `what` describes the models, and `otherwise` suggests an alternative to
+// raising the budget.
 func (b Budget) ModelMemoryError(what string, models int64, otherwise string) *MemoryError {
 	short := b.memoryError(what, models, minMemoryFor(models), otherwise)
 	short.Public = formatShortage(minMemoryFor(models), b.Memory)
@@ -61,8 +61,8 @@ func (b Budget) ModelMemoryError(what string, models int64, otherwise string) *M
 // to the budget and freed promptly, rather than left to the garbage collector.
 func (b Budget) IsLarge(bytes int64) bool { return b.Explicit && bytes > b.forModels()/16 }
 
-// Collect returns unused memory to the operating system if IsLarge(bytes) is true. Call it after
-// work that used that much memory.
+// Collect returns unused memory to the operating system after memory-intensive work. `bytes` is how
+// much memory the work used. Collect does nothing if that amount is small (see IsLarge).
 func (b Budget) Collect(bytes int64) {
 	if b.IsLarge(bytes) {
 		debug.FreeOSMemory()
@@ -72,16 +72,15 @@ func (b Budget) Collect(bytes int64) {
 // claim is a temporary memory reservation for work on a model.
 type claim struct {
 	bytes int64
-	yield func() // asks the work to stop; may be nil
+	yield func() // asks the holder of the reservation to stop; may be nil
 }
 
-// Claim temporarily reserves memory for work on a model. It blocks until the bytes fit alongside
-// the other reservations, or until there are no others. Reservations are granted in the order of
-// the calls.
+// Claim temporarily reserves memory for work on a model. It blocks until enough memory is free, or
+// until there are no other reservations. Reservations are granted in the order of the calls.
 //
-// yield is called to ask the work to stop when a later caller is waiting for its memory. It may be
-// nil, and must not block. The caller must first check that the bytes fit in the budget at all, and
-// must call done exactly once.
+// If a later caller is waiting for the memory, the `yield` callback is called to ask the work to
+// stop. The callback may be nil, and must not block. The caller must first check that the amount
+// does not exceed the budget, and must call `done` exactly once.
 func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
 	if !p.budget.Explicit {
 		return func() {}, nil
@@ -103,10 +102,10 @@ func (p *Pool) Claim(ctx context.Context, bytes int64, yield func()) (done func(
 	return func() { p.end(c) }, nil
 }
 
-// grant makes a memory reservation if it is possible now, and reports whether it did. Several
-// reservations may coexist only if together they leave the full memory for rows. Less memory for
-// rows would change the order of a round's examples, and its result would then depend on concurrent
-// work.
+// grant makes a memory reservation if it is possible now, and reports whether it did. Concurrent
+// reservations are allowed only if they do not reduce the memory available for rows. That amount
+// determines the order of a round's examples, so reducing it would make the round's result depend
+// on concurrent work.
 func (p *Pool) grant(c *claim) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -40,8 +40,8 @@ func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
 
 func (s *stream) Len() int { return s.n }
 
-// Room returns the memory that a model such as trees may use to cache state for each example. This
-// is the memory that the stream does not need for its row buffer.
+// Room returns how much memory a model, such as a tree ensemble, may use to cache per-example
+// state. This is the memory that the stream does not need for its row buffer.
 func (s *stream) Room() int64 { return s.maxBytes / 2 }
 
 func (s *stream) Begin(rng *rand.Rand) {
@@ -72,9 +72,9 @@ func (s *stream) Begin(rng *rand.Rand) {
 	}
 }
 
-// spread orders a table's blocks for a shuffled pass that loads them in n batches (windows). Each
-// batch should get blocks from across the whole table. spread therefore divides the blocks into
-// consecutive runs of n blocks, and assigns one random block from each run to each batch.
+// spread orders a table's blocks for a shuffled pass, which loads them in batches. Each batch
+// should get blocks from across the whole table. With n batches (n = `windows`), spread divides the
+// table into runs of n consecutive blocks. Each batch then gets one random block from each run.
 func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 	shuffle := func(b []int32) { rng.Shuffle(len(b), func(i, j int) { b[i], b[j] = b[j], b[i] }) }
 	for run := range slices.Chunk(blocks, windows) {
@@ -86,8 +86,8 @@ func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 		for i := first; i < len(blocks); i += windows {
 			order = append(order, blocks[i])
 		}
-		// Shuffle within each group too. The buffer is filled by number of rows, so a batch may end
-		// in the middle of a group.
+		// Also shuffle the blocks within each batch. The buffer holds a limited number of rows, so
+		// it may become full partway through a batch.
 		shuffle(order[from:])
 	}
 	return order

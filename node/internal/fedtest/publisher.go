@@ -22,7 +22,7 @@ type Publisher struct {
 	Releases       map[string]*audit.Released
 	Blobs          map[string][]byte
 	Asked, Fetched int // number of release requests and blob requests
-	// From simulates a rollback. It is the version of the earlier release that is being restored.
+	// From, if set, marks the releases as rollbacks to this earlier version.
 	From   uint64
 	Window *choirv1.RowWindow // training and evaluation window of the releases
 	// History is an optional audit log. If it is set, Prove uses these records instead of a minimal

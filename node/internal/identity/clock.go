@@ -24,9 +24,9 @@ func ClockError(err error, now time.Time) error {
 
 const (
 	clockFile = "clock"
-	// clockTolerance is the maximum difference at which two clocks are considered to agree.
-	// Certificates are backdated by five minutes, so a new certificate is already valid on a clock
-	// that is behind by this much.
+	// clockTolerance is the largest difference between two clocks that still counts as agreement.
+	// It is less than the five minutes by which certificates are backdated, so a slightly slow
+	// clock still accepts a new certificate.
 	clockTolerance = 2 * time.Minute
 )
 
@@ -67,8 +67,8 @@ func newClock(now func() time.Time, floor time.Time) *Clock {
 	return c
 }
 
-// persistIn makes the clock store the time that it obtains from the coordinators in dir. It also
-// loads any time that was stored there earlier, and uses it as a lower bound.
+// persistIn makes the clock save the coordinators' time in the directory `dir`. If a time was saved
+// there earlier, it becomes a lower bound for the node's time.
 func (c *Clock) persistIn(dir string, box *seal.Box) error {
 	c.file = sealedfile.MirroredIn(dir, clockFile, box)
 	plain, ok, err := readReplaceable(c.file,
@@ -129,10 +129,9 @@ func (c *Clock) ExplainError(err error) error {
 	return ClockError(err, c.Now())
 }
 
-// Sync adopts the time t, which a majority of the coordinators reported. If the machine's clock
-// agrees with t, the node returns to using the machine's clock. It does so even if it had recorded
-// a later time as having passed. This lets a node recover after it adopted a time from coordinators
-// whose clocks were ahead.
+// Sync sets the node's time to t, which a majority of the coordinators reported. If the machine's
+// clock agrees with t, the node goes back to using that clock, even if this moves the node's time
+// backwards. A node can thus recover after following coordinators whose clocks were ahead.
 func (c *Clock) Sync(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -37,9 +37,9 @@ func (a *Adapter) Run(ctx context.Context) {
 				continue
 			}
 			if e := (*a.entries.Load())[used.Name]; e != nil && !a.isCurrent(e) {
-				// The personal model belongs to a replaced release or to erased rows, so destroy
-				// it. Prune logs any error. After an erasure, a leftover file is unreadable anyway,
-				// because its encryption key has been destroyed.
+				// Destroy the personal model, because its release was replaced or some of its
+				// training rows were erased. Prune logs any error. If a file remains after an
+				// erasure, it is unreadable, because its encryption key has been destroyed.
 				_ = a.Prune()
 			}
 			if a.isDue(release) && a.Schedule.PauseReason() == "" && !a.Evaluator.IsBusy() {
@@ -60,8 +60,8 @@ func (a *Adapter) isDue(release *model.Model) bool {
 	switch {
 	case e == nil || e.table != table:
 		return true
-	// Retraining is not due before e.notBefore. That limit is ignored if the current time is
-	// earlier than the last training, because the clock must then have been set back.
+	// Do not retrain before e.notBefore, unless the clock has been set back to before the last
+	// training.
 	case table == nil, now.Before(e.notBefore) && !now.Before(e.Time):
 		return false
 	case e.failed || e.source.Err() != nil: // training failed, or rows have expired
@@ -129,8 +129,8 @@ func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, releas
 	}
 }
 
-// begin stores the function that Suspend calls to cancel the training that is about to start. It
-// returns false if training is currently suspended.
+// begin is called before training starts. It saves the `abort` function so that Suspend can cancel
+// the training. It returns false if training is currently suspended.
 func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -138,8 +138,9 @@ func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 	return a.suspended == 0
 }
 
-// train sets e.Model, or sets e.reason if no model can be trained. It calls yield if other work
-// needs the memory, or if the schedule no longer allows training.
+// train trains a personal model and stores it in e.Model. If no model can be trained, it stores the
+// reason in e.reason. It calls the `yield` callback if other work needs the memory, or if the
+// schedule no longer allows training.
 func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	start, release := time.Now(), e.release
 	basis := a.Evaluator.Basis(release.Name)

@@ -1,7 +1,9 @@
-// Package worker runs a node's tasks, one at a time. Worker.Do has the trainer compute a task's
-// update and passes it to the outbox, or to a masking session in a masked round. The worker also
-// tracks what the next poll must report: declined tasks, jobs that are unsuitable for the node, and
-// updates whose outcome is unknown. It does not poll itself.
+// Package worker runs a node's tasks, one at a time. Worker.Do asks the trainer to compute a task's
+// update. It then queues the update for sending, or passes it to secure aggregation in a masked
+// round.
+//
+// The worker does not poll the coordinators, but it tracks what the next poll must report: declined
+// tasks, jobs that are unsuitable for the node, and updates whose outcome is unknown.
 package worker
 
 import (
@@ -40,10 +42,10 @@ type Worker struct {
 	ReportUnfit  bool
 	ErrorSharing ErrorSharing
 
-	// unconfirmed lists the masked attempts in which the node sent an update before a restart, but
-	// had no receipt or refusal at startup. If such an update was accepted, the round waits for
-	// secret shares that the node lost in the restart, and the node receives no further task for
-	// it. The node therefore declines these attempts after a poll that returns no task.
+	// unconfirmed lists the masked attempts for which the node sent an update, but restarted before
+	// it learnt the outcome. The restart lost the node's secret shares. If the update was accepted,
+	// the round waits in vain for those shares and sends the node no new task. The node therefore
+	// declines these attempts when a poll returns no task.
 	unconfirmed []*choirv1.RoundKey
 	// declined holds the declined tasks to report in the next poll.
 	declined []*choirv1.Decline
@@ -55,7 +57,8 @@ type Worker struct {
 
 // Observer receives a worker's events. Any field may be nil.
 type Observer struct {
-	// Holding is called in a masked round with the update before it is masked; see node.Observer.
+	// Holding is called in a masked round just before masking. It receives the unmasked update; see
+	// node.Observer.
 	Holding func(job string, round uint64, attempt uint32, payload []byte)
 	// Masked is called with each masked payload before it is signed; see node.Observer.
 	Masked func(masked []byte)

@@ -18,9 +18,9 @@ import (
 	"choir.example/simulate"
 )
 
-// A job can be submitted from an experiment file. Keys that jobs and experiments share are copied
-// unchanged. The keys seeds and cohort, and some keys of fleet, have other names in a job. The
-// sections data, partition and evaluation apply only to simulations.
+// A job can be submitted from an experiment file. Settings that jobs and experiments share are
+// copied unchanged. The settings `seeds` and `cohort`, and some settings under `fleet`, have other
+// names in a job. The sections `data`, `partition` and `evaluation` apply only to simulations.
 
 // experimentKey checks whether err reports an unknown key that would be valid in an experiment
 // file. It returns that key, or "" for any other error.
@@ -33,8 +33,8 @@ func experimentKey(err error) string {
 }
 
 // readExperimentJob reads a job from an experiment file, and prints the sections that it ignores.
-// It is called after the file failed to parse as a job. The refused argument is that parse error,
-// and key is the YAML key that caused it.
+// It is called after the file failed to parse as a job. `refused` is that parse error, and `key` is
+// the YAML key that caused it.
 func readExperimentJob(
 	path, key string, refused error, stderr io.Writer,
 ) (j job.Description, err error) {

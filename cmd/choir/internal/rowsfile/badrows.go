@@ -85,7 +85,7 @@ type fileBadRows struct {
 // Of returns a recorder for the bad rows of one data file.
 func (b *BadRows) Of(file string) fileBadRows { return fileBadRows{b, file} }
 
-// Take adds the errors of a bad row to the table.
+// Take writes the errors of a bad row to the --bad-rows file.
 func (b fileBadRows) Take(bad *validate.BadRow) error {
 	b.Rows++
 	if bad.Part != "" {
@@ -101,9 +101,9 @@ func (b fileBadRows) Take(bad *validate.BadRow) error {
 	return nil
 }
 
-// Close closes the --bad-rows file. Its argument is the error from reading the data files, or nil,
-// and Close returns that error. If any bad rows were written, it adds their number and the file's
-// path to a non-nil error.
+// Close closes the --bad-rows file. `refused` is the error from reading the data files, if any.
+// Close returns that error, extended with the number of bad rows and the path of the file that
+// lists them.
 func (b *BadRows) Close(refused error) error {
 	b.out.Flush()
 	if err := errors.Join(b.out.Error(), b.file.Close()); err != nil {

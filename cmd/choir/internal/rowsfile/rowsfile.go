@@ -161,8 +161,8 @@ func PrintSkipped(t *cli.Terminal, skipped validate.Skipped) {
 	PrintWarnings(t, skipped, "--numbers 1.249,5 or 1,249.5")
 }
 
-// PrintWarnings is like PrintSkipped for commands that have no --numbers flag. The numbers argument
-// is the setting to suggest in place of that flag.
+// PrintWarnings is like PrintSkipped, for commands that have no --numbers flag. Its hints suggest
+// the setting given in `numbers` instead of that flag.
 func PrintWarnings(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, bad := range skipped.First {
 		fmt.Fprintf(t.Err, "skipped: %s\n", bad)

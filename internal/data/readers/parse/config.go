@@ -18,11 +18,11 @@ import (
 // and tolerates no invalid rows. Separator applies only to CSV files; the other fields apply to
 // every format.
 type Config struct {
-	// Separator is ',', ';', '|' or '\t'. If it is 0, the parser uses the separator that finds the
-	// most schema columns in the header.
+	// Separator is ',', ';', '|' or '\t'. If it is 0, the parser tries each one on the header, and
+	// picks the one that yields the most column names from the schema.
 	Separator rune
-	// DecimalComma means that numbers are written as 1,5. It is equivalent to setting Numbers to
-	// "1249,5", except that a file that seems to use another format only causes a warning.
+	// DecimalComma means that numbers are written as 1,5. It is like setting Numbers to "1249,5",
+	// but more lenient: a file that seems to use another format causes only a warning.
 	DecimalComma bool
 	// SkipBad is the maximum number of invalid rows to skip. If there are more, the whole file is
 	// rejected.
@@ -63,8 +63,8 @@ type Config struct {
 	// Unlabelled allows rows without a label, and files without the label column. A missing label
 	// is NaN.
 	Unlabelled bool `json:"-"`
-	// Batch means that the input is a small batch of events rather than a full export, so the owner
-	// column may be absent from all of its JSON objects.
+	// Batch means that the input is a small batch of JSON events rather than a full export. It is
+	// then not an error if none of the events has the column that identifies a row's owner.
 	Batch bool `json:"-"`
 	// Room, if not nil, limits the memory and temporary disk space used to read Parquet files,
 	// workbooks and images.
@@ -72,23 +72,24 @@ type Config struct {
 	// Zoneless, if not nil, points to a flag that the parser sets before it delivers each row. The
 	// flag is true if the time zone of that row's time is not known for certain.
 	Zoneless *bool `json:"-"`
-	// Place, if not nil, is set when the input is a directory of Parquet files, whose lines are
-	// numbered consecutively across files. The function maps such a line number to the file's name
-	// and the line within that file.
+	// Place, if not nil, receives a function when the input is a directory of Parquet files. Lines
+	// are then numbered consecutively across the files. The function converts such a line number to
+	// a file name and a line within that file.
 	Place *func(line int) (part string, own int) `json:"-"`
 	// Earlier holds the format options saved from earlier imports into the same table, or nil if
 	// format options are not saved.
 	Earlier *dialects.Dialect `json:"-"`
-	// SetsZone allows the file's time zone, from Zone or from the file's metadata, to replace the
-	// schema's time zone. UTC never replaces another zone. See Skipped.Zone.
+	// SetsZone allows the file's time zone to replace the schema's, except that UTC never replaces
+	// another zone. The file's time zone comes from the Zone field or from the file's metadata. See
+	// Skipped.Zone.
 	SetsZone bool `json:"-"`
 
 	// Bad, if not nil, receives every invalid row with all of its errors. The file is then read to
 	// the end before it is rejected for having too many invalid rows.
 	Bad validate.BadRows `json:"-"`
-	// Growth collects the new values, such as new categories, that the file adds to a schema that
-	// sets Grow. It must have been created from that schema. The delivered rows then conform to the
-	// Growth's extended schema. If Growth is nil, rows with new values are invalid.
+	// Growth extends the schema with new values from the file, such as new categories, if the
+	// schema has Grow set. It must have been created from the schema that is being read. The parsed
+	// rows conform to the extended schema. If Growth is nil, rows with new values are invalid.
 	Growth *growth.Growth `json:"-"`
 
 	images fs.FS // contains the image files that rows refer to by path; may be nil

@@ -22,8 +22,8 @@ type LineReader struct {
 	long     []byte       // holds a line that is longer than the buffer of r
 	array    *jsonArray   // non-nil if the file is a JSON array rather than JSON Lines
 	flat     []jsonMember // the members of the current object
-	everSeen []bool       // per column, whether any object so far had its key
-	given    []bool       // per column, whether the current object has its key
+	everSeen []bool       // for each column, whether any JSON object so far contained it
+	given    []bool       // for each column, whether the current JSON object contains it
 	objects  int          // number of objects read so far
 
 	image    string         // the JSON key that holds a row's whole image, if the schema has one

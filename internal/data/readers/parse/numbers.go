@@ -17,7 +17,7 @@ type numberParser struct {
 	// threeDigits counts the numbers whose decimal separator could also be a thousands separator,
 	// as in 1.249.
 	threeDigits int
-	example     string // the first number counted in threeDigits
+	example     string // the first such ambiguous number in the column
 	unit        string // the first currency or per cent sign in the column
 }
 
@@ -66,23 +66,24 @@ func IsPlainNumber(text string) bool {
 	return points <= 1
 }
 
-// amount rewrites a number in Go syntax, after removing any currency or per cent sign. It returns
-// an error if the number is ambiguous.
+// amount removes any currency or per cent sign from a number, and converts the number to Go syntax.
+// It returns an error if the number is ambiguous.
 func (n *numberParser) amount(text string) (string, error) {
 	number, unit := schemas.CutUnit(text)
 	if unit == "" {
 		return n.plain(text)
 	}
 	n.unit = cmp.Or(n.unit, unit)
-	// In an amount such as $1,249, the comma must be a thousands separator. These currencies do not
-	// have three decimal places, and their countries do not use a decimal comma.
+	// In an amount such as $1,249, the comma must be a thousands separator. The currencies listed
+	// below do not have three decimal places, and their countries do not use a decimal comma.
 	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
 		return n.grouped(number)
 	}
 	return n.plain(number)
 }
 
-// plain rewrites a number in Go syntax. It returns an error if the number is ambiguous.
+// plain converts a number without a currency or per cent sign to Go syntax. It returns an error if
+// the number is ambiguous.
 func (n *numberParser) plain(text string) (string, error) {
 	text = joinGroups(text)
 	point, comma := strings.Count(text, "."), strings.Count(text, ",")
@@ -90,7 +91,7 @@ func (n *numberParser) plain(text string) (string, error) {
 	case point == 0 && comma == 0:
 		return text, nil
 	case point > 0 && comma > 0, point > 1, comma > 1:
-		// With two or more separators, the number is unambiguous.
+		// A number with two or more points or commas is unambiguous.
 		return n.grouped(text)
 	case n.form == dialects.NumbersGroupedByComma && comma == 1,
 		n.form == dialects.NumbersGroupedByPoint && point == 1:
@@ -120,7 +121,7 @@ func (n *numberParser) plain(text string) (string, error) {
 	return strings.Replace(text, ",", ".", 1), nil
 }
 
-// grouped rewrites a number that has thousands separators in Go syntax.
+// grouped converts a number with thousands separators, such as 1,249.5, to Go syntax.
 func (n *numberParser) grouped(text string) (string, error) {
 	between := ","
 	if strings.LastIndex(text, ".") < strings.LastIndex(text, ",") && strings.Contains(text, ".") ||

@@ -13,8 +13,7 @@ import (
 const maxFlippedBytes = 64 << 10
 
 // flipBack tries to correct a single-bit error in b, and reports whether it succeeded. It flips
-// each bit in turn, and calls the callback (sound) to test whether b is now intact. On failure, b
-// is unchanged.
+// each bit in turn until the `sound` callback reports that b is intact. On failure, b is unchanged.
 func flipBack(b []byte, sound func() bool) bool {
 	for i := range b {
 		for bit := range 8 {

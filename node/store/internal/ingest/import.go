@@ -34,9 +34,8 @@ type Imported struct {
 	// Recognised is the number of stored rows that received a key from this file. These rows were
 	// stored before the table had a key, and were matched to the file's rows by their values.
 	Recognised int `json:"recognised"`
-	// Named is the number of stored rows that received a row owner (a customer) from this file.
-	// These rows were stored without an owner, and were matched to the file's rows by their values.
-	// It applies only to tables without a key.
+	// Named is the number of stored rows whose missing owner (customer) was filled in from this
+	// file. The rows are matched by their values. It applies only to tables without a key column.
 	Named   int `json:"named,omitempty"`
 	Expired int `json:"expired"` // rows skipped as older than the retention period
 	Blocked int `json:"blocked"` // rows skipped because their row owner was erased
@@ -44,7 +43,8 @@ type Imported struct {
 	// they belong to an erased customer. The original erasure missed these rows, because they were
 	// stored without a row owner.
 	Erased int `json:"erased,omitempty"`
-	// Overlap is a warning, with a hint, about rows that are stored twice. It is usually empty.
+	// Overlap is a warning that some rows may be duplicates, with advice on what to do. It is
+	// usually empty.
 	Overlap string `json:"overlap,omitempty"`
 	// Grown reports the categories, ids and ranges that the rows added to the schema. Only a schema
 	// that sets Grow is extended in this way.
@@ -127,9 +127,9 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 			return skipped, err
 		}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
-		// The sheet could not be imported, so check whether it was imported before. The digest
-		// covers the whole file despite the error, because a workbook is read in full before its
-		// first row is parsed.
+		// The sheet could not be imported, so check whether it was imported before. The file's
+		// digest is valid despite the error, because a workbook is read in full before any row is
+		// parsed.
 		old = repeatedImport(im.table.State(), in.digest(), &src)
 	}
 	noOwners := old != nil && errors.Is(err, validate.ErrMissingColumn)
@@ -215,8 +215,8 @@ func (im *Importer) importRows(
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
 	var done Imported
-	// Save the number of rows that are neither expired nor blocked. The merge may reduce
-	// f.file.rows when it drops duplicates.
+	// f.file.rows is the number of rows that are neither expired nor blocked by an erasure. Save it
+	// now, because dropping duplicates may reduce it later.
 	admitted := f.file.rows
 	err = errors.Join(err, ctx.Err())
 	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
@@ -242,8 +242,9 @@ func (im *Importer) importRows(
 	return done, nil
 }
 
-// noRows returns the error for a file that has no usable rows. If the schema sets Grow, it returns
-// nil for a file that is empty or whose rows lack a label or a row owner.
+// noRows returns the error for a file that has no usable rows. A schema with Grow set is more
+// lenient. It accepts an empty file, and a file with rows that were skipped for lacking a label or
+// an owner. noRows then returns nil.
 func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error {
 	switch {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):

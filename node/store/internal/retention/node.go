@@ -15,8 +15,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Node is a snapshot of a node's list of tables. A caller that erases or suspends rows must prevent
-// tables from being added concurrently, because a restore could add more rows of the same owner.
+// Node is a snapshot of a node's list of tables. While a caller erases or suspends a customer's
+// rows, it must prevent new tables from being added. A table restored from a backup could contain
+// more of that customer's rows.
 type Node struct {
 	Policy *table.Policy
 	Tables []NamedTable // sorted by name

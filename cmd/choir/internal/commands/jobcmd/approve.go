@@ -74,8 +74,8 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		newUpdateView(status.Update).printChanges(t.Err)
 	}
 	view.WarnIfWeak(t.Err, terms.Epsilon, terms.Delta)
-	// Without a terminal, approve the job even if --yes is missing. Scripts that were written
-	// before this prompt was added do not pass --yes.
+	// If standard input is not a terminal, approve without asking. Older scripts do not pass --yes,
+	// and must keep working.
 	if err := cli.Confirm(t, c.Yes || !cli.IsTerminal(os.Stdin), "sign these terms?"); err != nil {
 		return err
 	}

@@ -38,8 +38,8 @@ func parseShard(text, source string) (shardChoice, error) {
 // or a Kubernetes Indexed Job. For Kubernetes, the Job's manifest must also set JOB_COMPLETIONS.
 // Without such variables, it returns one shard that covers the whole sweep.
 //
-// Schedulers count from 0, so with N shards an index of N is an error. If it were accepted, two
-// tasks would run shard 0.
+// Schedulers number N shards from 0 to N-1. An index of N is rejected, because it would wrap around
+// and run shard 0 a second time.
 func schedulerShard(getenv func(string) string) (shardChoice, error) {
 	switch {
 	case getenv("JOB_COMPLETION_INDEX") != "":
