@@ -95,7 +95,8 @@ func check(r result, expect func(bool, string, ...any)) {
 	expect(r.Audit.Verified, "audit log verification")
 	f := r.Failover
 	expect(f.Round > 0 && f.Lost == 0 && f.Twice == 0 && f.Receipts == f.Counted && f.Receipts > 0 &&
-		f.Seconds <= 3, "failover %+v (no update may be lost or counted twice; maximum 3 s)", f)
+		f.Seconds <= 3,
+		"failover %+v; expected recovery within 3 s, with no update lost or counted twice", f)
 }
 
 func near(a, b, d float64) bool { return a-b <= d && b-a <= d }

@@ -33,7 +33,7 @@ type Command struct {
 	Label   string   `help:"The column to predict. Default: inferred from the files." placeholder:"COLUMN"`
 	NodesBy string   `help:"With a single file: the column that assigns each row to a node, such as the shop. choir up later starts these nodes too, unless the column's values identify people. Default: assign rows to 10 nodes at random." placeholder:"COLUMN"`
 	Owner   string   `help:"The column with the customer ID, or none. choir data erase uses it to find a customer's rows; it is never a model input. Default: inferred from the files." placeholder:"COLUMN"`
-	Out     string   `help:"Write the output files to DIR. Default: the input's name followed by -try, or shops-try for several inputs." placeholder:"DIR"`
+	Out     string   `help:"Write the output files to DIR. Default: NAME-try for one input called NAME, and shops-try for several inputs." placeholder:"DIR"`
 	Force   bool     `help:"Overwrite the files of an earlier run."`
 	Schema  string   `help:"Use this schema, such as a corrected draft, instead of inferring one." placeholder:"FILE" type:"path"`
 	Encoder string   `help:"Name or directory of a pretrained encoder for the text columns, such as sentence-transformers/all-MiniLM-L6-v2. Default: hashed n-grams." placeholder:"NAME"`
