@@ -33,7 +33,7 @@ eventually 120 serves_release 1
 before=$(predictions)
 
 : Upgrading coordinators, then nodes
-upgrade=$(grep -o 'kubectl set image [^`]*' "$guide")
+upgrade=$(grep -o 'kubectl set image statefulset/[^`]*' "$guide")
 ${upgrade/IMAGE:TAG/localhost/choir:2}
 kubectl rollout status statefulset/coordinator
 kill $forward 2>/dev/null || true
