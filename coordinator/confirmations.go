@@ -100,9 +100,8 @@ func (q *confirmationQueue) run(ctx context.Context) {
 			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
 				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: q.proposer.Now().UnixMilli(),
 					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}
-			// If the commit fails, queue the confirmations again. Do not retry if the cluster
-			// rejected the command, because that means that the audit log already has all of these
-			// confirmations.
+			// If the commit fails, queue the confirmations again, unless the cluster rejected the
+			// command. A rejection means that the audit log already has all of them.
 			if err := q.proposer.Commit(ctx, cmd, nil); err != nil && !cluster.IsRefusal(err) {
 				q.put(batch)
 			}

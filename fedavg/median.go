@@ -4,7 +4,7 @@ package fedavg
 // Distributed Learning: Towards Optimal Statistical Rates", Algorithm 1, option I). For an even
 // number of values, it uses the mean of the two middle values. Weights are ignored.
 type CoordinateMedian struct {
-	F int // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
+	F int // how many Byzantine nodes to tolerate (fewer than half of the nodes); 0 if unspecified
 }
 
 // Check implements Rule.

@@ -134,8 +134,8 @@ func (a *Algorithm) combineVector(
 	return out, nil
 }
 
-// combineScalar returns the weighted mean of the updates' i-th scalars or, with a robust rule,
-// their unweighted median.
+// combineScalar returns the weighted mean of scalar i over all updates. With a robust aggregation
+// rule, it returns the unweighted median instead.
 func (a *Algorithm) combineScalar(i int, s *Sum, each []Named) float64 {
 	if a.Rule == nil {
 		return scalarMean(s.Scalars[2*i], s.Scalars[2*i+1], s.Weight)

@@ -178,8 +178,9 @@ func (f wireFormat) writeScalars(w *canon.Writer, u *Update) {
 	}
 }
 
-// readScalars reads scalars written by writeScalars. It needs the number of vectors in the payload,
-// because scalars are encoded sparsely only in a sparse payload that has no vectors.
+// readScalars reads scalars written by writeScalars. `vectors` is the number of vectors in the
+// payload. The scalars use the sparse encoding if the format is sparse and the payload has no
+// vectors.
 func (f wireFormat) readScalars(r *canon.Reader, vectors, maxN int) []int64 {
 	if f.sparse && vectors == 0 {
 		return readSparseScalars(r, maxN)

@@ -90,9 +90,11 @@ func mnistBuiltins(kind string) (all []Builtin) {
 	return all
 }
 
-// fashionBuiltins returns the Fashion-MNIST experiments. Their reference results come from a NumPy
-// implementation: the rounds needed to reach 75, 80 and 85 % accuracy (0 means never), and the
-// accuracy in percent after rounds 10, 50, 100 and 200 (0 means not run).
+// fashionBuiltins returns the Fashion-MNIST experiments. Each has two kinds of reference results,
+// from a NumPy implementation:
+//
+//   - `reached`: the rounds needed to reach 75, 80 and 85 % accuracy; 0 means never
+//   - `after`: the accuracy in percent after rounds 10, 50, 100 and 200; 0 means not run
 func fashionBuiltins(kind string) (all []Builtin) {
 	type row struct {
 		suffix        string

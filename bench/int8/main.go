@@ -158,8 +158,8 @@ func encoderRows(r *onnxRuntime, texts [][]string) ([]comparison, error) {
 		{name, "float32", 1.5, sides[textencoder.Int8], sides[textencoder.Float32]}}, nil
 }
 
-// imagePredictors returns timed functions for the int8 and float32 variants of a network. They use
-// the same predictors as a node.
+// imagePredictors returns functions that time the int8 and float32 variants of a network. The
+// functions run the same prediction code as a node.
 func imagePredictors(name string) (rounded, whole timedFunc, err error) {
 	path := filepath.Join(*models, name+"-legacy.onnx")
 	if _, err := os.Stat(path); err != nil {

@@ -114,8 +114,8 @@ func choir_open(config *C.choir_text, node *C.choir_node, out **C.char) C.choir_
 //export choir_close
 func choir_close(node C.choir_node, out **C.char) C.choir_result {
 	n := nodeByHandle(node)
-	// Delete the handle only if it belongs to an open node. Another thread may be about to assign
-	// an unused handle to a new node, and deleting the handle could then remove that node.
+	// Delete the handle only if it belongs to an open node. If the handle is unused, another thread
+	// may be about to assign it to a new node, and deleting it could remove that node.
 	if n != nil {
 		defer nodes.Delete(node)
 	}

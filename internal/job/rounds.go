@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/job/mechanism"
 )
 
-// FixedRounds is the number of rounds of a job that neither sets rounds nor uses early stopping.
+// FixedRounds is the default number of rounds for a job that does not use early stopping.
 const FixedRounds = 20
 
 // DefaultRounds returns the default number of rounds for the given privacy settings. This is
@@ -19,9 +19,9 @@ func DefaultRounds(p fedavg.Privacy) uint64 {
 	return cmp.Or(mechanism.Of(p).Part.UsualRounds, FixedRounds)
 }
 
-// A recurring private job divides the default number of rounds per run by runsPerBudget. Short runs
-// are enough, because each run continues from the last release. All runs that read a row share that
-// row's privacy budget, so fewer rounds also mean less noise.
+// runsPerBudget shortens the runs of a recurring private job: the default number of rounds is
+// divided by it. Short runs are enough, because each run continues from the last release. Fewer
+// rounds also need less noise, because all runs that read a row share that row's privacy budget.
 const runsPerBudget = 10
 
 // trainingLength is the default training length of a job that does not set rounds.
@@ -40,9 +40,9 @@ func lengthFor(schema *schemas.Schema, p fedavg.Privacy) trainingLength {
 	case p.Protects():
 		return trainingLength{rounds: DefaultRounds(p)}
 	case readsVectors(schema) && readsOnlyVectors(schema) && schema.Classes() > manyClasses:
-		// This job classifies the vectors of a pretrained encoder into many classes. The accuracy
-		// of such a model rarely drops with more rounds, so release the last round's model. With a
-		// small validation set, an early round could look best by luck.
+		// The job classifies the output vectors of a pretrained encoder into many classes. More
+		// rounds rarely make such a model less accurate, so release the last round's model. Picking
+		// the best round is riskier: on a small validation set, an early round could win by luck.
 		return trainingLength{rounds: 200, patience: 30, releaseLast: true}
 	// Models with images or embeddings are large and their rounds are expensive, so they get fewer
 	// rounds and stop sooner.
@@ -56,9 +56,9 @@ func lengthFor(schema *schemas.Schema, p fedavg.Privacy) trainingLength {
 // rounds. It uses the defaults in l, unless the model family, such as trees, has its own.
 func (d *Description) completeLength(b Basis, l trainingLength) {
 	f, protection := d.FamilyPart(), mechanism.Of(d.Privacy).Part
-	// Use the model family's default number of rounds only if nodes send evaluations. That default
-	// includes early stopping, which needs evaluations. Without them, the job would be rejected for
-	// a stop_early setting that the user never wrote.
+	// Use the model family's default training length only if nodes send evaluations. That default
+	// turns on early stopping, which needs evaluations. A job without evaluations would be rejected
+	// for a stop_early setting that the user never wrote.
 	if f.UsualRounds > 0 && protection.Has(capability.Evaluations) {
 		l = trainingLength{rounds: f.UsualRounds, patience: f.Patience}
 	}
@@ -68,9 +68,9 @@ func (d *Description) completeLength(b Basis, l trainingLength) {
 	case recurs && !protection.Has(capability.Rereading):
 		l.rounds /= runsPerBudget
 	case recurs && f.Has(capability.Gradients) && !f.Has(capability.Deltas):
-		// This recommender combines a network with item counts. It rebuilds the counts in the first
-		// round of each run, and recognises that round by its number. All runs must therefore have
-		// the same number of rounds, and cannot stop early.
+		// The model is a recommender that combines a network with item counts. The counts are
+		// rebuilt in the first round of each run, and that round is recognised by its number. All
+		// runs must therefore have the same number of rounds, and cannot stop early.
 		l = trainingLength{rounds: FixedRounds}
 	}
 	d.Rounds = l.rounds

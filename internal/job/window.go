@@ -38,9 +38,9 @@ func (d *Description) planPrivacy(s *fedavg.Settings) (err error) {
 	}
 	runs := 1
 	if d.Every != 0 {
-		// Treat the interval between runs as at least a minute. A shorter interval is rejected
-		// later with a specific error message, and should not trigger the error about too many
-		// rounds below.
+		// Treat the interval between runs as at least a minute. Otherwise a shorter interval could
+		// trigger the error below about too many rounds. A later check rejects such an interval
+		// with a clearer message.
 		runs = mechanism.MaxRunsPerRow(p.Window, max(d.Every, time.Minute))
 	}
 	rounds := min(d.Rounds, 1e6) * uint64(runs)
@@ -64,12 +64,12 @@ const fullRateRounds = 15
 // each row. s.Privacy must come from protect.Plan.
 //
 // DP-SGD's default rate suits a job with few rounds. A recurring job has time to converge, and
-// benefits from smaller steps, which average out the noise. The default rate is therefore scaled in
-// proportion to 1/√rounds.
+// benefits from smaller steps, which average out the noise. recurringRate therefore multiplies the
+// default rate by a factor proportional to 1/√rounds.
 //
-// More rounds also need more noise, and at high noise the default rate itself is proportional to
-// 1/√rounds. The result is then proportional to 1/rounds, so the total length of all steps stays
-// about the same.
+// More rounds also need more noise. At high noise, the default rate is itself proportional to
+// 1/√rounds. The returned rate is then proportional to 1/rounds, so the total length of all steps
+// hardly depends on the number of rounds.
 func recurringRate(s fedavg.Settings, runs, rounds int) float64 {
 	p, l, part := s.Privacy, s.Local, mechanism.Of(s.Privacy).Part
 	if runs < 2 || rounds <= fullRateRounds || part.Has(capability.Rereading) ||

@@ -56,8 +56,8 @@ func (d *encoderConfig) readTokeniser(folder fs.FS) (tables tokens.Tables, _ err
 	if d.Tokeniser, tables, err = tokens.Compile(file); err != nil {
 		return tables, fmt.Errorf("tokenizer.json: %w", err)
 	}
-	// Move the lower-casing setting to d.Lower, because not all versions of choir read it from
-	// d.Tokeniser.LowerFirst.
+	// Some versions of choir ignore d.Tokeniser.LowerFirst, so store the lower-casing setting in
+	// d.Lower instead.
 	d.Lower, d.Tokeniser.LowerFirst = d.Lower || d.Tokeniser.LowerFirst, false
 	return tables, nil
 }

@@ -22,8 +22,8 @@ type layer struct {
 // layerKinds maps each kind of layer to a function that emits the layer's code and returns its
 // output. The caller emits the activation.
 var layerKinds = map[string]func(p *program, l layer) vector{
-	// An activation layer copies its input, by treating it as a concatenation with only one input.
-	// The activation is then applied to the copy, because other layers may read the original.
+	// An activation layer starts by copying its input, because other layers may read the original.
+	// Concatenating a single input makes that copy. The activation is then applied to the copy.
 	"activation": (*program).concat,
 	"add":        func(p *program, l layer) vector { return p.elementwise(l, "add") },
 	"channels":   (*program).selection,

@@ -99,8 +99,8 @@ func (b Panels) Product(dst, a Matrix, m int, alpha float32, e Epilogue) {
 	dst.activate(m, b.n, e.Activation)
 }
 
-// Products is like the top-level function Products. It uses these panels as the matrix b, and 1 as
-// alpha.
+// Products calls the package-level function Products with these panels as the right-hand matrix,
+// and with alpha set to 1.
 func (b Panels) Products(r Repeat, dst Matrix, a Strided, m int, e Epilogue) {
 	for j, width, part := 0, panelWidth(), e; j < b.n; j += width {
 		n := min(width, b.n-j)

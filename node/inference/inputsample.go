@@ -20,9 +20,9 @@ type Asked struct {
 	Odd    map[string]float64 // fraction of unknown or out-of-range values, by column
 }
 
-// Asked returns an evenly spaced sample of the input rows in today's cached predictions for a
-// served release. If there were fewer than `minimum` requests today, it includes yesterday's too.
-// Days are in UTC.
+// Asked returns an evenly spaced sample of the input rows for which a served release made
+// predictions today. The rows come from the prediction cache. If there were fewer than `minimum`
+// requests today, yesterday's rows are included too. Days are in UTC.
 //
 // The sample has at most `limit` rows. Each row contains only the values at the positions listed in
 // `places`.
@@ -99,8 +99,8 @@ func (m *recentPredictions) sample(
 	return a
 }
 
-// visit calls do for each cached prediction whose sequence number is in [from, to). It releases the
-// lock regularly, so that new predictions are not blocked for long.
+// visit calls `do` for each cached prediction whose sequence number is in [from, to). It releases
+// the lock regularly, so that new predictions are not blocked for long.
 func (m *recentPredictions) visit(from, to uint64, do func(*predictionEntry)) {
 	const step = 64
 	for ; from < to; from += step {

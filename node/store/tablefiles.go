@@ -38,8 +38,8 @@ const (
 )
 
 // OpenTables opens the tables in a node's directory with the node's data key, and completes
-// interrupted operations. A table that cannot be opened is reported by Tables.List. OpenTables
-// succeeds if at least one table either opens or is found to be damaged.
+// interrupted operations. It succeeds if at least one table can be opened or is recognised as
+// damaged. Tables.List reports the tables that could not be opened.
 func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
 	return OpenTablesLogged(dir, dataKey, nil)
 }
@@ -258,9 +258,9 @@ func (t *Tables) latestFile() sealedfile.File {
 	return sealedfile.In(filepath.Join(t.dir, TablesDir), latestFile, t.key.Sub("tables"))
 }
 
-// noteMissingFirst warns the node owner that the node's first table was lost. It records a notice
-// if the database file in dir is missing but the key file still exists. The caller then creates an
-// empty store in its place.
+// noteMissingFirst records a notice for the node owner if the node's first table was lost. The
+// table counts as lost if dir has a key file but no database file. The caller then creates an empty
+// table in its place.
 func noteMissingFirst(dir string) {
 	_, rows := os.Lstat(filepath.Join(dir, FileName))
 	_, keys := os.Lstat(filepath.Join(dir, KeysFileName))

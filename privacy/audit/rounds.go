@@ -36,8 +36,8 @@ type jobHistory struct {
 	baseline  [32]byte
 	resumedAt int  // index of the record that started the latest run
 	stopping  bool // true if the job stops when its open round ends
-	// released is the number of the last training round that had closed when the job made its
-	// latest release.
+	// `released` is the number of the last training round that closed before the job's latest
+	// release.
 	released uint64
 	// hasStartModel is true if the job started from an existing model (see StartModel) and
 	// therefore skipped the statistics round.
@@ -56,8 +56,8 @@ type jobHistory struct {
 	candidates [][32]byte
 
 	run RunPlanned // plan of the current run; zero if there is none
-	// unplanned is true while a RunPlanned record is allowed. It is set when a run starts, and
-	// cleared by that record or by the run's first round.
+	// `unplanned` is true while the job may still get a RunPlanned record. It becomes true when a
+	// run starts. It becomes false when that record appears or the run's first round opens.
 	unplanned     bool
 	hasStatistics bool // whether a statistics round has closed
 	trials        int  // number of trials since the last ordinary run
@@ -65,9 +65,9 @@ type jobHistory struct {
 	steps   []int32 // steps holds the quantisation step sizes from the job's latest RoundSteps record.
 	stepped uint64  // stepped is the round number in the job's latest RoundSteps record.
 
-	// After a restore from a backup, a job charges nodes privacy budget for rounds that may have
-	// been lost. `exempt` holds the nodes that were not charged, each with its enrolment record at
-	// that time. The job may not invite them until they re-enrol.
+	// `exempt` holds the nodes that the job may not invite until they re-enrol, each with its old
+	// enrolment record. After a restore from a backup, a job charges privacy budget to nodes for
+	// the rounds that may have been lost. The nodes listed here were not charged.
 	exempt map[string]*Enrolled
 
 	terms            *JobTerms      // nil if the job predates protocol version 2
@@ -88,12 +88,12 @@ type jobHistory struct {
 	// yet closed or void. No new attempt may open in this state.
 	unmasked bool
 	fixed    map[string][]string // the fixed set that each node belongs to
-	// mustFail is true if the current run cannot continue after a void round, because the next
-	// round would compute the same sum again. The run may then open no further round.
+	// mustFail is true if the current run may open no further round. This happens after a void
+	// round if the next round would compute the same sum again.
 	mustFail bool
 	// inSets is true once the job's masked rounds sum over fixed sets of nodes. `regroups` is true
-	// if a person has requested new fixed sets, in which case the existing ones are discarded when
-	// the next round opens.
+	// if a person has requested new fixed sets. The existing sets are then discarded when the next
+	// round opens.
 	inSets, regroups bool
 }
 
@@ -122,7 +122,7 @@ type attemptHistory struct {
 	masks   *maskedAttempt
 	void    bool
 	stepped bool              // true once the attempt has a RoundSteps record
-	refused map[string]string // reason of each node's last incident
+	refused map[string]string // for each node, the reason given in its last incident record
 }
 
 func (a *attemptHistory) invites(node string) bool {
@@ -462,9 +462,9 @@ func (j *jobHistory) mayRelease(round uint64) bool {
 		slices.Contains(j.candidates[1:], model))
 }
 
-// wasEvaluated reports whether the evaluation round measured exactly the given variants of the
-// given round's model. The evaluation round may have measured the models of two training rounds. In
-// that case, j.candidates lists the variants of the later round first.
+// wasEvaluated reports whether the given variants are exactly those that the evaluation round
+// measured for the model of training round `round`. An evaluation round may measure the models of
+// two training rounds. In that case, j.candidates lists the variants of the later model first.
 func (j *jobHistory) wasEvaluated(round uint64, variants []Variant) bool {
 	from := 0
 	if round != j.trained {
@@ -562,8 +562,8 @@ func (h *history) endJob(r *JobEnded) error {
 	return nil
 }
 
-// control checks a JobControlled record, such as a pause or a resume, and applies it. It rejects an
-// action that has no effect, because coordinators never record such an action.
+// control checks and applies the record of an action on a job, such as pausing or resuming it. It
+// rejects an action that has no effect, because coordinators never record such an action.
 func (h *history) control(r *JobControlled) error {
 	j := h.jobs[r.Job]
 	if j == nil {
@@ -626,9 +626,9 @@ func (h *history) control(r *JobControlled) error {
 			"at that point",
 			r.Job, r.Action, r.Rounds)
 	}
-	// An action that adds rounds must change the digest of the job's specification. A new run after
-	// a failed run is exempt: if the failed run never opened a round, the new run plans the same
-	// rounds and the digest does not change.
+	// An action that adds rounds must change the digest of the job's specification. The exception
+	// is starting a new run after a failed run. If the failed run never opened a round, the new run
+	// plans the same rounds, so the digest stays the same.
 	changed := r.Spec != j.spec || failed
 	if changed != (r.Rounds > 0 || r.Action == "early") {
 		return fmt.Errorf("job %s received the action %q with %d added rounds; the job's specification "+
@@ -646,9 +646,9 @@ func (j *jobHistory) startFromServed() {
 	}
 }
 
-// continueJob marks a job as no longer ended, because it continues with the given number of
-// additional rounds. If the job's last round was an evaluation round, the additional rounds start
-// at the next round number. This applies even if the evaluation round was abandoned.
+// continueJob reopens an ended job, which continues for the given number of additional rounds. If
+// the job's last round was an evaluation round, even an abandoned one, the additional rounds are
+// numbered from the round after it.
 func (j *jobHistory) continueJob(rounds uint64) {
 	j.ended = ""
 	if rounds > 0 {

@@ -10,18 +10,18 @@ import (
 )
 
 // Spending is the epsilon that one node's rows have spent over all private jobs. Each epsilon is
-// computed at the Rényi order that gives the lowest value. That is a valid guarantee only if no job
-// was chosen based on the results of earlier jobs. Otherwise, only the federation's cap on epsilon
-// is guaranteed.
+// computed at the Rényi order that gives the lowest value. These values are valid guarantees only
+// if no job was chosen based on the results of earlier jobs. If one was, only the federation's cap
+// on epsilon is guaranteed.
 type Spending struct {
 	Node    string
 	Epsilon float64 // Epsilon is the highest epsilon that any of the node's rows has spent.
 	// Base is the epsilon of the rows that arrived on days not listed in Periods. It also applies
 	// to rows that arrive in the future.
 	Base float64
-	// Periods lists the ranges of days whose rows were read by jobs with a time window, in date
-	// order. Each range has the epsilon that its rows have spent. Several nodes may share this
-	// slice.
+	// Periods lists ranges of days in date order, each with the epsilon spent by the rows that
+	// arrived on those days. It covers the days that jobs with a `window` setting have read.
+	// Several nodes may share this slice.
 	Periods []dp.Period
 }
 

@@ -9,8 +9,8 @@ import (
 const roundOffMargin = 1e-13
 
 // RDP returns the total epsilon of the events according to the Rényi accountant. It uses the same
-// Rényi orders as Price. Unlike Price, it does not round each step's cost up to a multiple of
-// 2^-32, so a privacy ledger can show up to 2^-32 more per step.
+// Rényi orders as the Price type. A Price rounds each step's cost up to a multiple of 2^-32, but
+// RDP does not. A privacy ledger can therefore exceed RDP's result by up to 2^-32 per step.
 func RDP(delta float64, events ...Event) (float64, error) {
 	if err := checkDelta(delta); err != nil || len(events) == 0 {
 		return 0, err
@@ -57,9 +57,9 @@ func divergence(sigma, q, alpha float64) float64 {
 	default:
 		logMoment = logMomentFraction(sigma, q, alpha)
 	}
-	// Add a safety margin for round-off error. The margin needs an absolute part as well as a
-	// relative one. The moment is often close to 1, so its logarithm is near 0, but the logarithm's
-	// error does not shrink with it.
+	// Add a relative and an absolute safety margin for round-off error. A relative margin alone is
+	// not enough, because logMoment is often near 0, while its round-off error does not shrink
+	// accordingly.
 	logMoment = max(logMoment, 0)*(1+roundOffMargin) + alpha*4e-15
 	return min(logMoment/(alpha-1), unsampled)
 }
@@ -74,13 +74,14 @@ func logMomentInteger(sigma, q, alpha float64) float64 {
 	return sum
 }
 
-// logMomentFraction computes the log moment for a non-integer alpha. It sums the two binomial
-// series of Mironov, Talwar and Zhang, one on each side of the point where both components of the
-// mixture have the same density.
+// logMomentFraction computes the log moment for a non-integer alpha. It follows Mironov, Talwar and
+// Zhang, who split the integral at the point where the two Gaussians of the mixture have the same
+// density. Each part is a binomial series.
 //
-// Beyond alpha, the terms alternate in sign and may shrink slowly. Their magnitudes are completely
-// monotone, so Algorithm 1 of Cohen, Rodriguez Villegas and Zagier (2000, "Convergence Acceleration
-// of Alternating Series") sums them from n terms with a relative error of 2/5.8^n.
+// The terms with an index above alpha alternate in sign and may shrink slowly. They are summed with
+// Algorithm 1 of Cohen, Rodriguez Villegas and Zagier (2000, "Convergence Acceleration of
+// Alternating Series"). The terms' magnitudes are completely monotone, so n terms give a relative
+// error of 2/5.8^n.
 func logMomentFraction(sigma, q, alpha float64) float64 {
 	in, out := log(q), math.Log1p(-q)
 	split := sigma*sigma*(out-in) + .5

@@ -15,9 +15,9 @@ var (
 	// more members would not help.
 	ErrBadSum = errors.New("the group's sum is invalid")
 	// ErrWrapped is returned instead of ErrBadSum if a sum fails its checksum and may have
-	// overflowed. Overflow is possible if a section lets individual inputs exceed its bit width
-	// (see Section.Modular). It is then the most likely cause, and is no node's fault. However, a
-	// wrong mask would fail the checksum in the same way.
+	// overflowed. A sum can overflow if a Section allows inputs that exceed its bit width (see
+	// Section.Modular). Overflow is then the most likely cause of the failure, and is no node's
+	// fault. However, a wrong mask would fail the checksum in the same way.
 	ErrWrapped = errors.New("the masked sum overflowed")
 
 	errStep = errors.New("the secure aggregation step was requested out of order")

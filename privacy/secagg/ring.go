@@ -5,8 +5,8 @@ import "math/bits"
 // Values are packed without gaps, lowest bit first, into little-endian 64-bit words. Masked inputs
 // are added in packed form, one word at a time, so a sum needs no more memory than one input.
 
-// topBits returns a bit mask that selects the top bit of every packed value. Each value has width
-// bits, and the words argument is the length of the mask in 64-bit words.
+// topBits returns a bit mask that selects the top bit of every packed value. `width` is the number
+// of bits per value, and `words` is the length of the mask in 64-bit words.
 func topBits(width, words int) []uint64 {
 	tops := make([]uint64, words)
 	for at := width - 1; at < 64*min(words, width); at += width {
@@ -37,9 +37,9 @@ func addPacked(dst, src []byte, tops []uint64) {
 	for i, top := range tops {
 		d := dst[8*i : 8*i+8 : 8*i+8]
 		a, b := le.Uint64(d), le.Uint64(src[8*i:8*i+8:8*i+8])
-		// The carry from the previous word can be added separately, because it cannot overflow this
-		// word. Every word contains the top bit of at least one packed value. That bit is cleared
-		// in both operands, so the carry stops there.
+		// Adding the carry from the previous word afterwards cannot overflow this word. Every word
+		// contains the top bit of at least one packed value. That bit is cleared in both operands,
+		// so the carry stops there.
 		low, out := bits.Add64(a&^top, b&^top, 0)
 		le.PutUint64(d, (low+carry)^(a^b)&top)
 		carry = out

@@ -106,8 +106,8 @@ func indexOrAppend(list *[]string, name string) int {
 }
 
 // headlineAccuracy returns the accuracy to show in a table cell, which is normally the final
-// accuracy. If a paper reports an accuracy for the same settings, headlineAccuracy uses the same
-// rounds as the paper, and also returns the paper's value.
+// accuracy. If a paper reports an accuracy for the same settings, headlineAccuracy returns the
+// accuracy at the rounds that the paper reports, together with the paper's value.
 func (s *Setup) headlineAccuracy() (found Spread, published string) {
 	for _, e := range s.Expected() {
 		if e.Metric == "accuracy" {

@@ -17,7 +17,7 @@ const (
 // once. The zero value is an empty cache. A blobCache is not safe for concurrent use.
 type blobCache struct {
 	seen [][32]byte   // ids of blobs that were read once, oldest first
-	kept []cachedBlob // kept holds the cached blobs, least recently used first.
+	kept []cachedBlob // the cached blobs, least recently used first
 }
 
 type cachedBlob struct {

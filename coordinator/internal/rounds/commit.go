@@ -22,8 +22,8 @@ import (
 // batch's nodes. commit then removes those nodes' updates and starts again. It retries across
 // leader changes until the attempt is over.
 //
-// Each batch is summed separately until the log has accepted it. If an update cannot be read, the
-// error therefore cannot corrupt the sum of an earlier batch.
+// Each batch has its own sum until the log has accepted the batch. An unreadable update therefore
+// cannot corrupt the sum of earlier batches.
 func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead presum) error {
 	if ahead.sum == nil && !k.isOpen() {
 		return k.staleError()

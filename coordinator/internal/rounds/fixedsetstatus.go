@@ -10,8 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// explainSets records, for the job's status, why a round produced no evaluation. It is called for
-// rounds whose evaluations are summed over fixed sets.
+// explainSets checks whether a round produced an evaluation. If it did not, explainSets records the
+// reason for the job's status. It is called for rounds whose evaluations are summed over fixed sets
+// of nodes.
 func (u *unmasking) explainSets() {
 	j := u.Replica.State().Jobs[u.job]
 	u.reports.edit(u.job, func(r *stepReport) {
@@ -68,9 +69,9 @@ func regroupFix(j *state.Job) string {
 	return "start these nodes or, if they are permanently gone, see choir job regroup " + j.Name
 }
 
-// WithoutSet returns notes for a job's status. They describe online nodes that cannot join a fixed
-// set until an operator acts. The nodes in `leftOut` are skipped, because they are excluded for
-// other reasons and need a different fix.
+// WithoutSet returns notes for a job's status about online nodes that cannot join a fixed set until
+// an operator acts. It skips the nodes in `leftOut`, which are excluded from the job for other
+// reasons and need a different fix.
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (notes []string) {
@@ -106,10 +107,10 @@ func WithoutSet(
 //
 //   - `newcomers` are new nodes that are too few to form their own set.
 //   - `moved` are nodes that have taken over the rows of a set's member.
-//   - `exposed` are nodes whose values no set would protect. The other members have sent unmasked
-//     reports, which could be subtracted from the set's sum.
+//   - `exposed` are nodes whose values would be revealed in any existing set. The sets' members
+//     have sent unmasked reports, which could be subtracted from the sum.
 //
-// Running choir job regroup helps only the nodes in the first two lists.
+// Running `choir job regroup` helps only the nodes in the first two lists.
 func withoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (newcomers, moved, exposed []string) {

@@ -32,23 +32,23 @@ import (
 // since it prepared its keys.
 const adoptionWindow = time.Minute
 
-// nextKeysTimeout is how long the leader waits for the nodes' keys for the next round, before it
-// closes the current round to updates. A node sends these keys before its update, but a small
-// update may overtake them.
+// nextKeysTimeout is how long the leader waits for the next round's masking keys before it stops
+// accepting updates for the current round. A node sends these keys before its update, but a small
+// update may arrive first.
 const nextKeysTimeout = 20 * time.Millisecond
 
 // nextAttempt identifies the first attempt at the next round. Nodes exchange their masking keys for
 // that attempt in advance, during the current round.
 type nextAttempt struct {
-	// key identifies the attempt. It is nil if no keys are exchanged in advance.
+	// `key` identifies the attempt. It is nil if no masking keys are exchanged in advance.
 	key *choirv1.RoundKey
 	// `work` is a digest that each node signs together with its masking keys, so that the keys are
 	// valid only for this attempt.
 	work [32]byte
 }
 
-// Next returns the attempt for which the nodes of open round r should exchange keys in advance. It
-// returns nil if they should not.
+// Next returns the attempt whose masking keys the nodes should exchange in advance, while round r
+// is open. It returns nil if no keys should be exchanged in advance.
 func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.RoundKey {
 	if r.Masks == nil {
 		return nil
@@ -56,15 +56,15 @@ func (rs *Rounds) Next(s *state.State, job string, r *state.Round) *choirv1.Roun
 	return rs.setupOf(s, job, r).next().key
 }
 
-// nextOf returns the attempt for which nodes should exchange keys in advance during masked round r.
-// It returns the zero value in these cases:
+// nextOf returns the attempt whose keys the nodes should exchange in advance, during masked round
+// r. It returns the zero value in these cases:
 //
 //   - The next round is unlikely to use the keys, for example because it samples different nodes.
-//   - The job is private. An attempt that failed because its prepared keys were outdated would
-//     still spend privacy budget.
-//   - The job is an experiment, which chooses at random which nodes leave in which step.
-//   - The job has no schema. A node announces the weight of its update together with its keys, but
-//     an external trainer reports that weight only after training.
+//   - The job is private. Outdated keys could make the attempt fail, and a failed attempt still
+//     spends privacy budget.
+//   - The job is an experiment, which simulates nodes dropping out at random steps.
+//   - The job has no schema, and so uses an external trainer. A node must announce its update's
+//     weight together with its keys, but the trainer reports that weight only after training.
 func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nextAttempt) {
 	spec := j.MustSpec()
 	sampled := r.Fleet > state.MaxMasked || spec.Goal > 0 && spec.Goal < r.Fleet
@@ -79,9 +79,9 @@ func (rs *Rounds) nextOf(s *state.State, j *state.Job, r *state.Round) (next nex
 		return next
 	}
 	isTally := func(number uint64) bool { return p.Round(r.Kind, number, 0).Tally != nil }
-	// Do not prepare keys if one of the two rounds sums counts and the other sums weighted updates.
-	// A node announces its weight together with its keys, and that weight means something different
-	// in each kind of round.
+	// Do not prepare keys if one of this round and the next sums counts, while the other sums
+	// weighted updates. A node announces its weight together with its keys, and the weight has a
+	// different meaning in each kind of round.
 	if isTally(r.Number) != isTally(r.Number+1) {
 		return next
 	}
@@ -152,8 +152,8 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 		return
 	}
 	if cmp.Or(j.Shadow.Blob, j.Model) == last.Start() {
-		// Start with fresh keys, because the model has not changed since the last round. The nodes
-		// announced an evaluation when they sent their keys in advance. However, a node outside a
+		// The model has not changed since the last round, so do not reuse the prepared keys. With
+		// those keys, each node announced that it would send an evaluation. But a node outside a
 		// fixed set never evaluates the same model twice.
 		return
 	}
@@ -173,10 +173,12 @@ func (rs *Rounds) adopt(ctx context.Context, open *choirv1.OpenRound) {
 	}
 }
 
-// Adopter returns the round that should handle a node's request, and the request to pass to it.
-// These are normally r and req. However, req may hold keys or secret shares that were sent in
-// advance for the next round. If that round has opened with the prepared keys, Adopter returns it,
-// and rewrites req as an ordinary request for it.
+// Adopter returns the round that should handle a node's request, and the request to pass to that
+// round. Normally it returns r and req unchanged.
+//
+// The exception is a request with keys or secret shares that were sent in advance for the next
+// round. If the next round has already opened with the prepared keys, Adopter returns that round,
+// and converts req to an ordinary request.
 func Adopter(
 	j *state.Job, r *state.Round, req *choirv1.ExchangeRequest,
 ) (*state.Round, *choirv1.ExchangeRequest) {
@@ -203,8 +205,9 @@ func (rs *Rounds) replyAhead(
 		return over, nil
 	case r.Phase == state.PhaseOpen && rs.Next(s, j.Name, r) != nil:
 		return nil, nil
-	// No groups were prepared for the next round, or they have expired. Their timestamp comes from
-	// the leader's clock, so allow twice the usual age in case this coordinator's clock differs.
+	// No groups were prepared for the next round, or they have expired. The limit here is twice
+	// adoptionWindow, because the groups' timestamp comes from the leader's clock, which may differ
+	// from this coordinator's.
 	case r.Masks.Ahead.IsZero() || rs.sinceNextGroups(r) > 2*adoptionWindow:
 		return over, nil
 	case req.Step == stepShares:

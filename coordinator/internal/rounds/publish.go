@@ -36,9 +36,8 @@ func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Varian
 	return append(out, &choirv1.Variant{Name: state.VariantFloat32, Blob: j.Served[:]}), nil
 }
 
-// withBest appends the variants of the best round's model to `out`, which already holds the
-// variants of the last round's model. It does so only if the job is configured to release its best
-// round.
+// withBest appends the variants of the best round's model to `out`, if the job is configured to
+// release its best round. `out` must already hold the variants of the last round's model.
 func (rs *Rounds) withBest(
 	ctx context.Context, p *ParsedJob, j *state.Job, out []*choirv1.Variant,
 ) ([]*choirv1.Variant, error) {
@@ -61,9 +60,9 @@ func (rs *Rounds) withBest(
 }
 
 // publish commits the release of a job whose rounds have all closed. It writes only digests and
-// sums to the Raft log. From these, the state machine decides in exact integer arithmetic whether
-// each variant passes its quality gate. If a private job is ending early, `spent` gives the reason;
-// otherwise it is empty.
+// sums to the Raft log. The state machine uses these to decide, in exact integer arithmetic,
+// whether each variant passes its quality gate. `spent` is the reason why a private job is ending
+// early, or empty if it is not.
 func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) error {
 	s := rs.Replica.State()
 	j := s.Jobs[job]

@@ -7,8 +7,9 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// roundUnderflow returns the fraction of a training round's summed update that quantisation reduced
-// to zero, in parts per million. The leader commits it as CloseRound.erased_ppm.
+// roundUnderflow measures how much of a training round's summed update was lost to quantisation. It
+// returns the fraction of coordinates that became zero, in parts per million. The leader commits it
+// as CloseRound.erased_ppm.
 //
 // The result is 0 unless the job quantises by rounding to the nearest integer, because only that
 // method loses small changes. Stochastic rounding preserves them on average. Unweighted sums, such
@@ -21,14 +22,15 @@ func roundUnderflow(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	return underflowPPM(sum)
 }
 
-// underflowPPM detects a quantisation grid that is too coarse for a sum of updates. In that case,
-// it returns the fraction of the sum's coordinates that are zero, in parts per million. Otherwise
-// it returns 0. It reads only the sum, so it also works with secure aggregation and with older
-// nodes.
+// underflowPPM checks whether the quantisation grid is too coarse for a sum of updates. If it is,
+// underflowPPM returns the fraction of the sum's coordinates that are zero, in parts per million.
+// Otherwise it returns 0. It reads only the sum, so it also works with secure aggregation and with
+// older nodes.
 //
 // The grid is too coarse if most coordinates are zero and at least a quarter of the others are
-// tiny. "Tiny" means at most two grid steps times the nodes' average weight. Zeros alone would
-// prove nothing, because most rows of an embedding table are never updated.
+// tiny. A coordinate is tiny if its magnitude, divided by the nodes' average weight, is at most two
+// grid steps. Zeros alone would prove nothing, because most rows of an embedding table are never
+// updated.
 func underflowPPM(sum *fedavg.Sum) uint32 {
 	if len(sum.Vectors) == 0 || sum.Count == 0 {
 		return 0

@@ -18,8 +18,8 @@ import (
 // were detected. It applies only where a new file is ambiguous and the user has set no option. The
 // fields correspond to those of Options and are empty if unknown.
 type Dialect struct {
-	// Separator is the field separator of the files from which Numbers was saved. The saved number
-	// format is assumed only for CSV files with the same separator.
+	// Separator is the field separator of the files that used the saved number format (Numbers).
+	// That number format is assumed only for CSV files with this separator.
 	Separator string `json:"separator,omitempty"`
 	// Numbers is the number format, given as the way in which 1249.5 is written.
 	Numbers  string `json:"numbers,omitempty"`
@@ -29,9 +29,9 @@ type Dialect struct {
 	Missing  string `json:"missing,omitempty"`  // words that mean a missing value
 	Positive string `json:"positive,omitempty"` // word for true in a boolean label
 	Negative string `json:"negative,omitempty"` // word for false in a boolean label
-	// ArrowZones is true if Parquet timestamps are read in the time zone of the file's Arrow schema
-	// when the table's schema has no zone. Tables created with storage format 3 or earlier read
-	// such timestamps in UTC and continue to do so.
+	// ArrowZones applies if the table's schema has no time zone. If it is true, Parquet timestamps
+	// are read in the time zone of the file's Arrow schema. Tables created with storage format 3 or
+	// earlier continue to read them in UTC.
 	ArrowZones bool `json:"arrow_zones,omitempty"`
 
 	// Odd holds the format options of a recent file that was written differently from the table's
@@ -73,7 +73,8 @@ func FlagText(name, value string) string {
 // earlier files. The table's saved [Dialect] switches to these options only if the next file uses
 // them too. A field is empty if there is no such difference for its option.
 type OddForms struct {
-	// Separator is the field separator of the file that used the number format below (Numbers).
+	// Separator is the file's field separator. It is saved together with the file's number format
+	// (Numbers).
 	Separator string `json:"separator,omitempty"`
 	Numbers   string `json:"numbers,omitempty"`
 	Dates     string `json:"dates,omitempty"`
@@ -104,9 +105,9 @@ func Changes(before, after Dialect) []string {
 		func(note string) bool { return note == "" })
 }
 
-// changeNote returns a one-line note for the user that lists the format options that differ from an
-// earlier dialect. It returns "" if there are none. The note omits a separator or a decimal point
-// that is saved for the first time, because files are read that way by default.
+// changeNote returns a one-line note that tells the user which format options have changed since an
+// earlier dialect. It returns "" if none has changed. Saving a separator or the decimal point
+// format for the first time does not count as a change, because files are read that way by default.
 func (d Dialect) changeNote(earlier Dialect) string {
 	var all []string
 	before := earlier.flags()
@@ -127,9 +128,9 @@ func (d Dialect) changeNote(earlier Dialect) string {
 	return "format options saved for later imports: " + strings.Join(all, "; ")
 }
 
-// conflictNote returns a one-line note for the user if a file was written differently from the
-// table's earlier files. It returns "" if there is no such conflict, or if the earlier dialect had
-// already recorded the same conflict.
+// conflictNote returns a one-line note for the user if a file's format differs from that of the
+// table's earlier files. It returns "" if there is no such difference, or if `earlier` already
+// records the same difference.
 func (d Dialect) conflictNote(earlier Dialect) string {
 	if d.Odd == earlier.Odd || d.Odd == (OddForms{}) {
 		return ""
@@ -151,7 +152,7 @@ type Layout struct {
 	DecimalComma bool
 	CRLF         bool
 	Mark         bool // the file starts with a byte-order mark
-	// Encoding is utf-16, windows-1252 or gbk. It is empty for UTF-8, and while only ASCII text has
-	// been read.
+	// Encoding is utf-16, windows-1252 or gbk. It is empty if the file is UTF-8, or if only ASCII
+	// text has been read so far.
 	Encoding string
 }

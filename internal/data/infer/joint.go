@@ -34,9 +34,9 @@ type JointOptions struct {
 	NoOwner bool            // if true, the schema gets no owner column
 }
 
-// JointDraft is a draft schema that matches several files. A draft for a single file only suggests
-// a key column and an owner column, but a JointDraft sets them in the schema. Draft.Key is
-// therefore empty.
+// JointDraft is a draft schema that matches several files. Its key column and owner column are set
+// in the schema itself, so Draft.Key is empty. (A draft for a single file only suggests these
+// columns.)
 type JointDraft struct {
 	*Draft
 	Settings       []readers.CSV // the format options of each file
@@ -206,8 +206,8 @@ func (p *profile) dateSeparator() byte {
 	return 0
 }
 
-// skipUndated makes imports skip the rows that have no time, if the schema requires a time. It does
-// so by raising each file's limit on invalid rows (SkipBad).
+// skipUndated makes imports skip the rows that have no timestamp, if the schema has a required time
+// column. It raises the number of invalid rows that each file may have (SkipBad).
 func (c *collection) skipUndated(s *schemas.Schema) {
 	at := slices.IndexFunc(s.Columns,
 		func(c schemas.Column) bool { return c.Kind == schemas.Time && c.Required })
@@ -233,9 +233,9 @@ func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	for _, e := range c.files {
 		given := e.how
 		if err := c.profileFile(e); err != nil || !slices.Contains(unfit, e) {
-			// Go back to the caller's format options if the file already matched the schema with
-			// them, or if profiling failed. A profiling error is ignored here, because the
-			// validation below reports it.
+			// Restore the caller's format options if profiling failed, or if the file already
+			// matched the schema with those options. The validation below reports any profiling
+			// error.
 			e.how = given
 		}
 	}
@@ -294,7 +294,7 @@ func (c *collection) checkAll(out *Draft) error {
 			unlabelled = append(unlabelled, fmt.Sprintf("%d in %s", s.NoOutcome, e.name))
 		}
 	}
-	// The draft of a single file already holds that file's skipped rows and warnings.
+	// With only one file, `out` already holds the skipped rows and warnings.
 	if len(c.files) > 1 {
 		out.Skipped = all
 	}

@@ -8,9 +8,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Names of two extra groups in the result of a query that groups rows by a column. Other collects
-// the rows whose category is not listed in the query's schema, or whose day is outside the query's
-// range. Missing collects the rows that have no value in the column.
+// A query that groups rows by a column has these two extra groups in its result. The "(other)"
+// group has the rows whose category is not in the query's schema, or whose day is outside the
+// query's range. The "(missing)" group has the rows with no value in the column.
 const (
 	Other   = "(other)"
 	Missing = "(missing)"
@@ -144,8 +144,9 @@ const MaxRefinements = 8
 // Refined returns nil if all quantiles are within Tolerance, or if the new query would exceed
 // MaxBytes.
 //
-// With few values, even an error of half a rank exceeds Tolerance. Such an error causes at most one
-// follow-up query, which finds the exact quantile if it has few decimal digits.
+// If a group has few values, a quantile can exceed Tolerance even though it is off by only half a
+// position in the sorted values. Such a quantile causes at most one follow-up query. That query
+// finds the exact quantile if the quantile has few decimal digits.
 func (q *Question) Refined(a *Answer) *Question {
 	next, needed := *q, false
 	next.Zooms = nil
@@ -170,15 +171,15 @@ func (q *Question) Refined(a *Answer) *Question {
 	return &next
 }
 
-// ExceedsTolerance reports whether an estimated quantile is too imprecise. That is the case if its
-// RankError exceeds both Tolerance and half the rank distance between two neighbouring values.
+// ExceedsTolerance reports whether an estimated quantile is too imprecise. This is the case if its
+// RankError exceeds Tolerance and also amounts to more than half a position in the sorted values.
 func (m MeasureResult) ExceedsTolerance(q Quantile) bool {
 	return q.RankError > Tolerance && q.RankError > .5/float64(m.Values)
 }
 
 // DropCoarse removes imprecise quantiles from the result (see ExceedsTolerance), because they can
-// be far from any value in the data. Call Question.Refined before DropCoarse, because a follow-up
-// query is built from these quantiles.
+// be far from any value in the data. Call Question.Refined first, because it needs the imprecise
+// quantiles to build its follow-up query.
 func (a *Answer) DropCoarse() {
 	for _, t := range a.Tables {
 		for _, c := range t.Cells {

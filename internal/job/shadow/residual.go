@@ -19,9 +19,9 @@ const (
 	// quantisation step rounds every change to zero. An encoded model difference can therefore
 	// always be made small enough for its size limit.
 	maxMagnitude = 1 << 100
-	// rmsPerStep limits the precision of a model difference. The quantisation step is never smaller
-	// than the root mean square of the changes divided by this number. A finer step would cost
-	// bytes without any benefit.
+	// rmsPerStep sets the smallest quantisation step for a model difference. That step is the root
+	// mean square of the parameter changes, divided by rmsPerStep. A finer step would cost bytes
+	// without any benefit.
 	rmsPerStep = 32
 )
 
@@ -82,7 +82,8 @@ func (g *residual) difference() (_ []byte, ok bool) {
 	return b, true
 }
 
-// rms returns the root mean square of the residual. ok is false if a parameter is too large.
+// rms returns the root mean square of the residual. ok is false if a model parameter is NaN or its
+// magnitude exceeds maxMagnitude.
 func (g *residual) rms() (_ float64, ok bool) {
 	sum := 0.0
 	for _, s := range g.spans {

@@ -47,8 +47,8 @@ func (r *Release) SelfTest() error { return r.runner.selfTest(r) }
 func (r *Release) Outputs() []task.Tensor { return r.task.Answer(r.model.Thresholds, nil) }
 
 // UnseenHandler returns the callback that Schema.ReadInputs calls for values that are not in the
-// schema. The callback adds a warning to w. UnseenHandler returns nil if the model rejects such
-// values, which makes them errors.
+// schema. The callback adds a warning to w. If the model is configured to reject such values,
+// UnseenHandler returns nil, and Schema.ReadInputs then reports them as errors.
 func (r *Release) UnseenHandler(w *Warnings) func(column string, row int, why, taken string) {
 	if r.model.Unseen == model.UnseenRefuse {
 		return nil

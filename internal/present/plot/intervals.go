@@ -32,8 +32,8 @@ const (
 	namesEnd, axisFrom, axisTo = 37.0, 41.0, 95.0
 	intervalsTop               = 42.0
 	maxNameLetters             = 15 // longer names are shortened
-	// With more than manyIntervals rows, each row is less tall and the axis is repeated below the
-	// chart.
+	// manyIntervals is the number of rows above which the chart uses a smaller row height and
+	// repeats the axis at the bottom.
 	manyIntervals = 20
 )
 

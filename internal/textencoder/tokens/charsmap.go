@@ -24,10 +24,10 @@ func readCharsmap(b []byte) (charsmap, error) {
 	return charsmap{b[4:end], b[end:]}, nil
 }
 
-// normalise applies the character map as Hugging Face's tokenizers library does, which differs from
-// SentencePiece. For a grapheme shorter than six bytes, it looks up the shortest prefix that is in
-// the map, and that entry replaces the whole grapheme. Other graphemes are mapped character by
-// character.
+// normalise applies the character map to text. It follows Hugging Face's tokenizers library rather
+// than SentencePiece. If a grapheme is shorter than six bytes and starts with an entry of the map,
+// the shortest such entry's replacement is used for the whole grapheme. Other graphemes are mapped
+// character by character.
 func (m charsmap) normalise(text string) string {
 	var b strings.Builder
 	for state := -1; text != ""; {

@@ -13,11 +13,12 @@ type Outcome string
 
 const (
 	federationBetter Outcome = "pays"
-	betterForSome    Outcome = "pays_for_some" // better overall, but on at most half of the nodes
-	inconclusive     Outcome = "too_close"
-	federationWorse  Outcome = "does_not_pay"
-	baselineWins     Outcome = "trivial" // no model clearly beats the baseline
-	tooFewRows       Outcome = "too_few_rows"
+	// federated training wins overall, but helps at most half of the nodes
+	betterForSome   Outcome = "pays_for_some"
+	inconclusive    Outcome = "too_close"
+	federationWorse Outcome = "does_not_pay"
+	baselineWins    Outcome = "trivial" // no model clearly beats the baseline
+	tooFewRows      Outcome = "too_few_rows"
 )
 
 // compare compares the federated models with the nodes' best local models and with the baseline,

@@ -27,10 +27,10 @@ func importClassic(g *onnxfile.Graph, in Input) (Result, error) {
 		Unmatched: m.Unmatched}, err
 }
 
-// importAny is like Import, but first tries to convert any graph from skl2onnx as a classical model
-// (package classic). This matters for scikit-learn's MLPRegressor, whose graph has only neural
-// network operators. It may still need that package to handle numeric categories, or column names
-// that skl2onnx has altered.
+// importAny is like Import, but if the graph was made by skl2onnx, it first tries the converter for
+// classical models (package classic). This matters for scikit-learn's MLPRegressor. Its graph has
+// only neural network operators, but it may have numeric categories or altered column names, which
+// need that converter.
 func importAny(g *onnxfile.Graph, in Input) (Result, error) {
 	if g.Producer == "skl2onnx" && !classic.Supports(g) {
 		if r, err := importClassic(g, in); err == nil {
@@ -67,10 +67,10 @@ func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 	return boosters.Read(file, InputOf(view).values())
 }
 
-// boosterClasses returns the order of the classes of a binary XGBoost or LightGBM model, whose file
-// stores no class names. Both libraries sort the classes, which normally puts the positive class
-// second. The result is then nil. But if the positive class has a name such as "0" or "no", it
-// sorts first, and the result lists it first.
+// boosterClasses returns the order of the two classes of a binary XGBoost or LightGBM model, whose
+// file stores no class names. Both libraries sort the classes by name. The positive class normally
+// comes second, and boosterClasses then returns nil. If the positive class has a name such as "0"
+// or "no", it comes first, and boosterClasses returns a list that starts with it.
 func boosterClasses(positive string) []string {
 	yes, err := schemas.ParseBoolean(positive)
 	if positive == "" || err != nil || yes {

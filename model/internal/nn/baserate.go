@@ -29,9 +29,10 @@ func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 	last := n.last()
 	own := last.paramsOf(params)
 	weights, bias := own[:len(own)-last.width], own[len(own)-last.width:]
-	// Do not zero the weights that read zero-initialised embeddings: if both were zero, neither
-	// would get a gradient. Instead, rescale these weights from their Glorot initialisation, so
-	// that the weights between one embedding and one output have a norm of about 1.
+	// Zero the weights, except those whose input is a zero-initialised embedding. If an embedding
+	// and its weights were both zero, neither would get a gradient. Such weights keep their random
+	// (Glorot) values, rescaled so that the weights from one embedding to one output have a norm of
+	// about 1.
 	for i, dim := range n.zeroTables(last.inputs[0]) {
 		row := weights[i*last.width:][:last.width]
 		if dim == 0 {
@@ -47,8 +48,8 @@ func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 	}
 }
 
-// zeroTables finds the outputs of layer i that come from a zero-initialised embedding. It returns
-// one number per output: the dimension of that embedding, or 0 for all other outputs.
+// zeroTables returns one number for each output of layer i. If the output comes from a
+// zero-initialised embedding, the number is that embedding's dimension. Otherwise it is 0.
 func (n *Network) zeroTables(i int) (dims []int) {
 	if i < 0 {
 		return make([]int, n.Inputs())

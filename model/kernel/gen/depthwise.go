@@ -84,9 +84,9 @@ func (g *generator) pointer(param string, offset reg.Register) reg.GPVirtual {
 	return p
 }
 
-// taps emits the loops that sum pixel·weight over one convolution window, starting from the bias.
-// The loops handle as many channels as fit in the given number of vectors. taps returns the
-// registers that hold the sums.
+// taps emits the loops that compute the bias plus the sum of pixel·weight over one convolution
+// window. The loops process several channels at once, filling the given number of SIMD vectors.
+// taps returns the registers that hold the sums.
 func (g *generator) taps(at, pixel reg.GPVirtual, vectors int) (sums []reg.VecVirtual) {
 	vector := func(base reg.Register, j int) reg.VecVirtual {
 		return g.load(operand.Mem{Base: base, Disp: j * g.bytes()})

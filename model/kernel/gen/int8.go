@@ -119,8 +119,8 @@ func (s *stripes) emit() {
 	s.start()
 	s.sum(fetch, ahead)
 	s.finish(dst)
-	// Advance the input and output pointers by four rows. This is also safe in kernels for fewer
-	// rows, because their loop runs only once.
+	// Advance the input and output pointers by four rows. This is safe even in kernels that handle
+	// fewer than four rows, because their loop runs only once.
 	s.LEAQ(operand.Mem{Base: first, Index: s.a.stride, Scale: 4}, first)
 	s.LEAQ(operand.Mem{Base: dst.base, Index: dst.stride, Scale: 4}, dst.base)
 	s.DECQ(s.field("stripes"))
@@ -143,8 +143,8 @@ func (s *stripes) start() {
 }
 
 // weight returns the address of SIMD vector j in one row of the packed weights. Each row holds the
-// weights for four inputs. `step` selects the row, relative to the current position. Step -1
-// selects the row of correction terms at the start of a panel (see PackInt8 in package kernel).
+// weights for four inputs. `step` is the row's offset from the current row. At the start of a
+// panel, an offset of -1 selects the panel's correction terms (see PackInt8 in package kernel).
 func (s *stripes) weight(step, j int) operand.Mem {
 	return operand.Mem{Base: s.weights, Disp: (1+step)*panelRow + j*s.bytes()}
 }
@@ -228,7 +228,8 @@ func (s *stripes) twoSteps() {
 	}
 }
 
-// widen adds pairs of 16-bit sums to an accumulator.
+// widen adds neighbouring 16-bit values in `sums` pairwise, and adds the 32-bit results to the
+// accumulator.
 func (s *stripes) widen(sums, acc reg.VecVirtual) {
 	s.VPMADDWD(s.ones, sums, sums)
 	s.VPADDD(sums, acc, acc)

@@ -3,8 +3,8 @@ package main
 import "github.com/mmcloughlin/avo/reg"
 
 // lstmGrad emits one kernel for the whole backward step of an LSTM cell. The kernel rounds exactly
-// like the equivalent sequence of element-wise kernels. It is generated only for AVX2. Its speed is
-// limited by memory, so processors with AVX-512 use the same version.
+// like the equivalent sequence of element-wise kernels. Its speed is limited by memory, so only an
+// AVX2 version is generated, which processors with AVX-512 also use.
 func (g *generator) lstmGrad() {
 	if g.wide() {
 		return

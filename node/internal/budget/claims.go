@@ -50,8 +50,9 @@ func (k *Succession) Run(ctx context.Context, ask ClaimFunc, log *slog.Logger) {
 			again = time.After(resendInterval)
 		}
 		for _, h := range e.Lifted {
-			// Repeat a transfer that was already accepted, in case the coordinators have lost it.
-			// An error is ignored, because the loop sends the request again within an hour.
+			// Resend a transfer request that was already accepted, in case the coordinators have
+			// lost their record of it. An error is ignored, because the loop sends the request
+			// again within an hour.
 			_, _ = ask(ctx, &choirv1.SucceedRequest{Record: h.Claim, Key: h.Key})
 		}
 		select {
@@ -69,8 +70,8 @@ func (k *Succession) claimOf(h Hold) *audit.Succeeded {
 		return &audit.Succeeded{Succession: audit.Succession{Node: k.Node, From: h.Node, Basis: basis}}
 	}
 	switch {
-	// This node has left the federation and kept its rows. The budget transfer must be requested by
-	// the next node that enrols in this directory, not by this one.
+	// This node has left the federation and kept its rows, so it must not request the budget
+	// transfer. The next node that enrols in this directory will request it.
 	case h.Kept && bytes.Equal(h.Key, k.public()):
 		return nil
 	case h.Claim == nil && h.Quiet && h.Refused == "":
@@ -94,8 +95,8 @@ func (k *Succession) Settle(ctx context.Context, ask ClaimFunc) (err error) {
 }
 
 // handleReply updates the ledger after the coordinators respond to a request for a privacy budget
-// transfer. h is the ledger entry that blocks the restored rows. If the request was accepted,
-// handleReply removes h. It does nothing if that entry has changed since the request was sent.
+// transfer. h is the Hold that blocks the restored rows. If the request was accepted, handleReply
+// removes h. If the Hold has changed since the request was sent, handleReply does nothing.
 func (k *Succession) handleReply(
 	h Hold, r *audit.Succeeded, reply *choirv1.SucceedReply, callErr error,
 ) error {
@@ -111,14 +112,14 @@ func (k *Succession) handleReply(
 			return fmt.Errorf("decode the coordinators' per-job privacy account of node %s: %w", r.From, err)
 		}
 	}
-	// A budget limit is valid only if the order of Rényi DP is chosen in advance. Normally an
-	// account's first job determines this order. Here, choose it from the spending recorded in the
-	// audit log, so that a later job cannot influence it.
+	// A privacy budget limit is valid only if the Rényi order (alpha) is chosen in advance.
+	// Normally the first job charged to an account determines it. Here, choose it from the spending
+	// recorded in the audit log, so that a later job cannot influence it.
 	logged = logged.Begin(logged.Most())
 	refused, err := refusalReason(r, callErr)
-	// The rows may come from a previous node in this directory, which left its federation. If the
-	// coordinators do not know that node, it belonged to a different federation. Their NotFound
-	// error is then not a rejection of the request.
+	// A previous node may have left its federation and kept its rows in this directory (h.Kept). If
+	// the coordinators do not know that node, it belonged to another federation. In that case, do
+	// not treat their NotFound error as a rejection.
 	otherFederation := h.Kept && status.Code(callErr) == codes.NotFound
 	if otherFederation {
 		refused = ""
@@ -163,9 +164,8 @@ func IsDefinitive(callErr error) bool {
 // transfer, or "" if they accepted it. If they made no decision, for example because they were
 // unreachable, it returns callErr.
 //
-// A request may state that the rows have spent no budget at all. Such a request is also treated as
-// accepted in two cases: the coordinators' version does not support transfers, or they have no
-// record of the previous node.
+// Two errors count as acceptance if the request states that the rows have spent no budget: the
+// coordinators are too old to support transfers, or they have no record of the rows' previous node.
 func refusalReason(r *audit.Succeeded, callErr error) (string, error) {
 	switch code := status.Code(callErr); {
 	case callErr == nil || !IsDefinitive(callErr):

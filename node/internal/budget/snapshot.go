@@ -17,8 +17,8 @@ import (
 // slices are shared, so code that changes a Snapshot must replace them rather than modify them in
 // place.
 type Snapshot struct {
-	// Alone is the privacy budget spent in the worst case, in which no other node adds its share of
-	// the noise.
+	// Alone is the privacy budget spent in the worst case: only this node adds its share of the
+	// noise, and the other nodes add none.
 	Alone dp.Account `json:"alone"`
 	// Honest is the privacy budget spent, assuming that the pinned peers add their share of the
 	// noise.
@@ -51,16 +51,16 @@ type SuccessionState struct {
 	// be detected.
 	Serial uint64 `json:"serial,omitempty"`
 	Holds  []Hold `json:"holds,omitempty"`
-	// Lifted lists the holds on restored rows that ended when this node took over the previous
-	// node's privacy spending. That previous node can no longer spend budget, so its backups can be
-	// restored again without a new Hold.
+	// Lifted lists the Hold entries that have ended because this node took over the privacy
+	// spending of the rows' previous node. That node can no longer spend budget, so restoring its
+	// backups again needs no new Hold.
 	Lifted []Hold `json:"lifted,omitempty"`
-	// Foreign lists the lifted holds on rows that came from another federation. If the ledger is
-	// lost, these holds are reinstated, because this federation's audit log does not show the
-	// privacy budget spent on those rows.
+	// Foreign lists the ended Hold entries for rows that came from another federation. This
+	// federation's audit log does not show the privacy budget spent on those rows. If the ledger is
+	// lost, these entries are therefore reinstated.
 	Foreign []Hold `json:"foreign,omitempty"`
-	// Entered lists the private jobs that used the rows before the rows were restored to this node,
-	// according to the audit log. The noised row counts of those jobs were stored only on the old
+	// Entered lists the private jobs that, according to the audit log, used the rows before they
+	// were restored to this node. The noised row counts of those jobs were stored only on the old
 	// machine.
 	Entered []string `json:"entered,omitempty"`
 	// Logged holds the privacy spending that the audit log records for the node's rows, by job
@@ -75,8 +75,8 @@ type SuccessionState struct {
 
 // A Hold blocks private jobs from using rows whose privacy spending is uncertain. For example,
 // after rows are restored from a backup, the old machine may have spent more than the backup's
-// ledger shows. The Hold treats the budget as exhausted for all rows that arrived on or before the
-// day Until.
+// ledger shows. The Hold treats the budget as exhausted for all rows that arrived up to and
+// including a given day (Until).
 type Hold struct {
 	// Node and Key identify the node that had the rows before. They are empty if the backup
 	// contained no ledger.
@@ -87,8 +87,8 @@ type Hold struct {
 	// machine has a privacy policy, and the backup records no private job. If the audit log shows
 	// no private job either, the Hold is lifted automatically.
 	Quiet bool `json:"quiet,omitempty"`
-	// Kept is true if the previous node left the federation and kept its rows and ledger in this
-	// same directory. No spending is missing from the ledger in that case. The Hold lasts only
+	// Kept is true if the rows belonged to an earlier node in this directory, which left its rows
+	// and ledger here when it left the federation. The ledger is then complete. The Hold lasts only
 	// until the coordinators have recorded which node has the rows now.
 	Kept bool `json:"kept,omitempty"`
 	// Lost is true if the node's ledger was lost. The Hold then blocks all rows, including those
@@ -135,9 +135,10 @@ func findHold(holds []Hold, key []byte) int {
 	return slices.IndexFunc(holds, func(h Hold) bool { return bytes.Equal(h.Key, key) })
 }
 
-// hold records h, which blocks private jobs from using rows that came from another node. It does
-// nothing if this node has already taken over the other node's privacy spending. An existing Hold
-// for the same node is merged with h, and a pending request to lift that Hold is kept.
+// hold adds a Hold (h), which blocks private jobs from using rows that came from another node. It
+// does nothing if this node has already taken over that node's privacy spending. If there is
+// already a Hold for that node, the two are merged, and any pending request to lift the Hold is
+// kept.
 func (e *SuccessionState) hold(h Hold) {
 	if h.Key != nil && findHold(e.Lifted, h.Key) >= 0 {
 		return
@@ -160,8 +161,8 @@ func withoutHold(holds []Hold, key []byte) []Hold {
 }
 
 // mergeMax merges another ledger for the same rows into b, keeping the higher value of each count.
-// The result is an upper bound on the budget spent on any row. This also holds for a row that only
-// one ledger covers, because all charges for that row are in that ledger.
+// The result is an upper bound on the budget spent on any row. If only one of the ledgers covers a
+// row, that ledger has all of the row's charges, so the bound still holds.
 func (b *Snapshot) mergeMax(to Snapshot) {
 	b.Alone, b.Honest = b.Alone.Max(to.Alone), b.Honest.Max(to.Honest)
 	jobs := map[string]JobAccount{}
@@ -187,8 +188,8 @@ func (b *Snapshot) mergeMax(to Snapshot) {
 	}
 }
 
-// covers reports whether b is at least as up to date as an earlier snapshot of the same ledger.
-// This requires that neither its serial number nor its spending is lower.
+// covers reports whether b is at least as up to date as `earlier`, another snapshot of the same
+// ledger. Both the serial number and the spending of b must be at least those of `earlier`.
 func (b Snapshot) covers(earlier Snapshot) bool {
 	same := func(a, e dp.Account) bool { return reflect.DeepEqual(a.Max(e), a.Max(a)) }
 	return b.Succession.Serial >= earlier.Succession.Serial && same(b.Alone, earlier.Alone) &&

@@ -117,7 +117,7 @@ func Drain(stream choirv1.Nodes_UploadServer) (*choirv1.UploadHeader, []byte, er
 	return h, envelope, nil
 }
 
-// Acknowledge acknowledges n bytes of an upload.
+// Acknowledge returns a response that acknowledges n bytes of an upload.
 func Acknowledge(n uint64) *choirv1.UploadReply {
 	return &choirv1.UploadReply{Body: &choirv1.UploadReply_Acknowledged{Acknowledged: n}}
 }

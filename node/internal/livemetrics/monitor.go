@@ -69,8 +69,8 @@ type Monitor struct {
 	unsaved bool
 }
 
-// modelState records the version of a model's table that was last evaluated. It also holds the
-// caches used to evaluate that model.
+// modelState holds the monitor's state for one model: the version of the table on which the model
+// was last evaluated, and the caches used to evaluate it.
 type modelState struct {
 	layout    examples.OrderCache
 	rows      acceptance.TableVersion
@@ -169,7 +169,7 @@ func (w *Monitor) logFailure(ctx context.Context, name string, err error) {
 }
 
 // freeDuration is how long an evaluation may take without delaying the next one. If an evaluation
-// takes longer, the next one is delayed by the excess time multiplied by acceptance.RestFactor.
+// takes longer, the next one is delayed by (duration − freeDuration) × acceptance.RestFactor.
 const freeDuration = 50 * time.Millisecond
 
 func dayOf(t time.Time) time.Time { return t.UTC().Truncate(day) }
@@ -207,8 +207,8 @@ func (w *Monitor) Flush(release *model.Model) {
 	})
 }
 
-// lastArrival returns the position, in order of arrival, of the newest row in the model's table. If
-// the table cannot be read, it returns the position that corresponds to the current time.
+// lastArrival returns a marker for the row that arrived last in the model's table. If the table
+// cannot be read, it returns a marker for the current time.
 func (w *Monitor) lastArrival(m *model.Model) examples.Mark {
 	if rows, _, err := w.rowsFor(m); err == nil {
 		defer rows.Close()
@@ -286,8 +286,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	}
 	h.setMetric(g.labelTask.Figures()[0])
 	h.syncImports(imports)
-	// The set of models has changed since today's rows were scored, because an erasure destroyed
-	// the personal or local model. Finalise those scores, since they cannot be recomputed.
+	// An erasure has destroyed the personal or local model since today's rows were scored. Today's
+	// scores can no longer be recomputed, so finalise them.
 	if h.open != nil && h.open.models() != g.models() {
 		h.closeOpen()
 	}
@@ -302,8 +302,8 @@ func (w *Monitor) measureNew(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		// Record that the scores end at the last stored row, even if day d is over. A running
-		// import may still add rows for that day, and those rows must be evaluated later.
+		// Record that the scores cover rows only up to the last stored row, even if day d is over.
+		// A running import may still add rows for that day, and those rows must be evaluated later.
 		h.open = &p
 		h.openEnd = slices.MinFunc([]examples.Mark{last, examples.EndOf(d.Add(day))},
 			examples.Mark.Compare)
@@ -338,9 +338,9 @@ func (w *Monitor) replace(name string, h history) {
 	})
 }
 
-// updateHistory modifies a model's history with the given callback. It writes the history to disk
-// if the change could not be recomputed after a restart (see saveKey). If the write fails, a
-// restarted node continues from the history that was last saved.
+// updateHistory calls `how` to modify a model's history. It saves the history to disk if the change
+// would be impossible to recompute after a restart (see saveKey). If saving fails, a restarted node
+// continues from the history that was last saved.
 func (w *Monitor) updateHistory(name string, how func(*history)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -56,10 +56,10 @@ func spoolName(h fedavg.Header) string {
 	return fmt.Sprintf("%s.%d.%d", hex.EncodeToString([]byte(h.Job)), h.Round, h.Attempt)
 }
 
-// keepInMemory makes the spool store payloads in memory instead of in files. This is sufficient for
-// a simulation: a simulated node that is killed receives the same task again and recomputes the
-// same update. Every update is therefore accepted eventually. As a result, the node can also save
-// its strategy's local state without waiting for a receipt.
+// keepInMemory makes the spool store payloads in memory instead of in files. It is meant for
+// simulations, which lose no update even if a node is killed: the node receives the same task again
+// and recomputes the same update. A simulated node can therefore save its strategy's local state
+// without waiting for a receipt.
 func (s *Spool) keepInMemory() { s.memory = map[string][]byte{} }
 
 func (s *Spool) file(name string) sealedfile.File {

@@ -33,10 +33,10 @@ func (f *Follower) releasePath(model string) string {
 	return filepath.Join(f.Dir, releasePrefix+hex.EncodeToString([]byte(model))+releaseSuffix)
 }
 
-// replacementPath returns the path at which a release is saved if the node serves a different
-// variant than the configured one. That happens if the configured variant was not published or does
-// not fit in memory. The file name includes the configured variant, so the node downloads the
-// release again if that setting changes.
+// replacementPath returns the path at which a substitute variant of a release is saved. The node
+// serves a substitute if the variant that it is configured to serve was not published or does not
+// fit in memory. The file name includes the configured variant, so the node downloads the release
+// again if that setting changes.
 func (f *Follower) replacementPath(model string) string {
 	return strings.TrimSuffix(f.releasePath(model),
 		releaseSuffix) + "." + f.Variant + releaseSuffix
@@ -150,9 +150,10 @@ func savedName(path string) string {
 	return string(name)
 }
 
-// skipRefused runs at startup. It tells the prediction server to skip the releases that the node
-// rejected earlier for performing worse, so that they are not downloaded again. It does nothing if
-// the node owner has since enabled serve_worse.
+// skipRefused runs at startup. The node may have rejected some releases earlier because they
+// performed worse than the model it was serving. skipRefused tells the prediction server to skip
+// them, so that they are not downloaded again. It does nothing if the `serve_worse` setting is now
+// enabled.
 func (f *Follower) skipRefused() {
 	for _, used := range f.Server.InUse() {
 		if r := f.Evaluator.Refused(used.Name); r != nil && !f.Evaluator.ServeWorse {
@@ -244,9 +245,9 @@ func releaseHeader(path string) (version uint64, id [32]byte) {
 	return binary.BigEndian.Uint64(header[:]), [32]byte(header[8:])
 }
 
-// SavedBlob returns the blob with the given id if it is the model's saved release, and otherwise
-// nil. It always returns nil if the node's rows are protected, because skipping the download would
-// reveal which release the node serves.
+// SavedBlob returns the contents of the model's saved release if its blob ID equals id, and
+// otherwise nil. A node with protected rows always gets nil, so it downloads the blob again.
+// Skipping the download would reveal which release the node serves.
 func (f *Follower) SavedBlob(model string, id [32]byte) []byte {
 	if f.Trainer.ProtectsRows() {
 		return nil

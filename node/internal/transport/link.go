@@ -110,9 +110,9 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// silence returns the time since the link last received data (`all`). If a liveness probe is
-// outstanding, `probing` is true. `probed` is then the time since the probe was sent or since data
-// last arrived, whichever is shorter.
+// silence reports how long the link has received no data. `all` is the whole duration. `probing` is
+// true if a liveness probe is outstanding. In that case, `probed` is the part of the duration that
+// has passed since the probe was sent.
 func (l *link) silence() (all, probed time.Duration, probing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -160,9 +160,9 @@ func (l *link) probe() {
 	})
 }
 
-// closeDead closes a link that has received no data for the given duration. If the links to all
-// other coordinators have been silent for as long, it closes them too. In that case the node's own
-// network address may have changed, which breaks every connection.
+// closeDead closes a link that has received no data for the duration `silent`. If no other link has
+// received data for that long either, it closes all links. The node's own network address may then
+// have changed, which breaks every connection.
 func (l *link) closeDead(silent time.Duration) {
 	c := l.client
 	c.path.deadConns.Add(1)

@@ -122,8 +122,8 @@ func Open(dir string) (*Federation, error) {
 	f.RootCertificate = f.Roots.Present()
 	got := seal.Fingerprint(f.RootCertificate.Raw)
 	if _, ok := f.Roots.Find(strings.ToLower(f.Root)); ok {
-		// If Save was interrupted, root.crt may have a newer root certificate than the one that
-		// context.yaml names. Use the newer certificate.
+		// If Save was interrupted, root.crt may already have a new root certificate while
+		// context.yaml still names the old one. Use the new certificate.
 		f.Root = got
 	}
 	if !strings.EqualFold(got, f.Root) {
@@ -184,8 +184,8 @@ func CredentialHint(err error, role seal.Role) string {
 	return ""
 }
 
-// ExpiryWarningPeriod is the remaining validity below which commands warn that a certificate will
-// expire.
+// ExpiryWarningPeriod is how long before a certificate expires that commands start to warn about
+// it.
 const ExpiryWarningPeriod = 30 * 24 * time.Hour
 
 // warnAboutExpiry prints a warning if the credential expires soon.

@@ -37,9 +37,10 @@ type File struct {
 	Health string `yaml:"health"` // loopback host:port for /healthz, /readyz and /metrics
 	// Raft heartbeat timeout, 50ms to 10s; a failed leader is detected after about twice this time
 	Heartbeat time.Duration `yaml:"heartbeat"`
-	// a batch is committed when it has this many updates, 1 to 64
+	// number of updates at which a batch of updates is committed, 1 to 64
 	BatchUpdates int `yaml:"batch_updates"`
-	// a batch is also committed when its first update has waited this long, 1ms to 10s
+	// longest time that an update waits for its batch to fill before the batch is committed, 1ms to
+	// 10s
 	BatchDelay time.Duration `yaml:"batch_delay"`
 	// maximum number of updates that are verified concurrently, 1 to 1024; further uploads wait
 	Uploads   int   `yaml:"uploads"`

@@ -42,9 +42,10 @@ func (s *Submission) negotiateClipping(ctx context.Context, to Federation, stder
 	return err
 }
 
-// keepClipping ensures that updating a job does not change its kind of gradient clipping. `present`
-// is the job before the update. If that job uses plain clipping and the job file specifies none,
-// plain clipping is kept, although the default is calibrated clipping.
+// keepClipping ensures that updating a job does not change its kind of gradient clipping by
+// default. `present` is the job before the update. If that job uses plain clipping and the job file
+// does not set privacy.clipping, the job keeps plain clipping. It would otherwise get the default,
+// calibrated clipping.
 func (s *Submission) keepClipping(present *choirv1.JobSpec) error {
 	if !s.calibratesByDefault() {
 		return nil

@@ -19,15 +19,15 @@ import (
 func (s *Submission) NegotiateUpdate(
 	ctx context.Context, to Federation, present *choirv1.JobSpec, stderr io.Writer,
 ) (err error) {
-	// The release that the job started from may have been deleted since then. Inherit the settings
-	// from the existing job instead of that release.
+	// If the job started from a release, that release may since have been deleted. Inherit the
+	// settings from the existing job instead.
 	if s.Spec.Start != nil {
 		if s.start, err = jobspec.Settings(present); err != nil {
 			return err
 		}
 	}
-	// If the existing job has no time zone, nodes that are too old for time zones may be
-	// participating in it. Check for such nodes before the update adds a zone.
+	// If the existing job has no time zone, some of its nodes may run a version of choir that does
+	// not support time zones. Check for such nodes before the job update adds a zone.
 	if !protocol.TimeZones.In(state.SchemaNeeds(present.Schema)) {
 		if err := s.negotiateZone(ctx, to, stderr); err != nil {
 			return err
@@ -45,8 +45,8 @@ func (s *Submission) NegotiateUpdate(
 	}
 	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
 	minChanges := -1
-	// All protocol versions before TunedDefaults have the same defaults, so it is enough to try the
-	// last of them.
+	// All protocol versions before protocol.TunedDefaults share the same defaults, so try only the
+	// newest of those versions.
 	untuned := protocol.TunedDefaults.Version() - 1
 	for version := uint32(protocol.Current); version >= untuned; version-- {
 		spec, err := s.resolveFor(version)

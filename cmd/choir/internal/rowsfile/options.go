@@ -2,7 +2,8 @@ package rowsfile
 
 import "choir.example/internal/data/dialects"
 
-// Options converts the flags to format options, as used by the read key of jobs and experiments.
+// Options converts the flags to format options, in the form of the `read` setting in job files and
+// experiment files.
 func (f *Flags) Options(format string) (dialects.Options, error) {
 	_, _, err := f.ReadOptions(format)
 	read := f.options(format)

@@ -108,8 +108,8 @@ func (f TableFlag) setSchema(
 			name, column, ignoreHint)
 	}
 	if all, err = h.Tables(ctx); err != nil || len(all) == 1 {
-		// Do not select the node's only table by name, because a node that runs an older version of
-		// choir does not support table names.
+		// If the node has only one table, do not select it by name. The node may run an older
+		// version of choir, which does not support table names.
 		return h, err
 	}
 	return h.WithTable(name), nil
@@ -118,8 +118,8 @@ func (f TableFlag) setSchema(
 const ignoreHint = "to remove the column: (1) delete all imports; (2) set the schema; (3) import " +
 	"the files again"
 
-// ignoredButStored returns the columns that the new schema ignores but that the table will continue
-// to read. The table keeps these columns because its existing rows contain them.
+// ignoredButStored returns the columns that the table will continue to read even though the new
+// schema ignores them. The table keeps these columns because its existing rows contain them.
 func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 	joined, _ := schema.Join(held)
 	for _, name := range schema.Ignore {
@@ -131,11 +131,13 @@ func ignoredButStored(held, schema *schemas.Schema) (names []string) {
 }
 
 // widened returns the new schema of an existing table when an import supplies a schema file. `held`
-// is the table's current schema. Depending on the table, the result is one of the following:
+// is the table's current schema.
 //
-//   - the current schema, extended by the file's schema
-//   - the file's schema, with the table's aliases added
-//   - the file's schema, unchanged
+//   - If the two schemas have the same columns but different names, the table keeps its schema and
+//     gains the file's categories, ranges and aliases.
+//   - Otherwise, if the table has "grow: true" and `rows` is true, the result is the file's schema
+//     plus the table's aliases.
+//   - In all other cases, the result is the file's schema.
 func widened(
 	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema,
 	rows bool,
@@ -146,9 +148,9 @@ func widened(
 			"table %s keeps its schema; only new categories, wider ranges and aliases are taken from "+
 				"schema %s. To add a key or make any other change, set name: %[1]s in the schema file\n",
 			held.Name, schema.Name)
-		// Start from the schema as the user declared it, without the vocabulary that the table has
-		// collected from its rows. The result is saved as the declared schema, and the collected
-		// values would otherwise be treated as if the user had reviewed them.
+		// Start from the schema that the user declared, without the categories and ids that the
+		// table has since collected from its rows. The result is saved as the new declared schema.
+		// Including the collected values would treat them as if the user had reviewed them.
 		declared, err := table.DeclaredSchema(ctx)
 		if err != nil {
 			return nil, err
@@ -160,10 +162,10 @@ func widened(
 	return schema, nil
 }
 
-// reportNewTable handles an import that added a table to a node that already had tables. If the
-// import succeeded, it prints a note. If the import failed, it drops the empty new table, which
-// would otherwise force all later commands to use --table. The exception is a node without any
-// rows: it keeps the new table, so that a retry can reuse the schema.
+// reportNewTable prints a note if an import has added a table to a node that already had tables. If
+// the import failed, it drops the empty new table instead, so that later commands do not need
+// --table. However, if the node has no rows in any table, the new table is kept, so that a retry
+// can reuse its schema.
 func reportNewTable(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, name string, before []store.Table,
 	failed bool,

@@ -95,9 +95,9 @@ func (f Folder) CheckOriginal() error {
 	return nil
 }
 
-// runsElsewhere detects that this federation's coordinator is running from another directory: it is
-// listening, but the coordinator directory in f is not locked. In that case runsElsewhere returns
-// the coordinator's address, and otherwise "".
+// runsElsewhere returns the address of this federation's coordinator if the coordinator is running
+// from another directory, and otherwise "". It assumes so if the coordinator is listening but has
+// not locked its data directory in f.
 func (f Folder) runsElsewhere() string {
 	config, err := coordinatorfile.Read(f.CoordinatorConfig())
 	if err != nil { // The error is ignored here, because choir up reports it later.

@@ -39,8 +39,7 @@ func (d *knownDamage) set(b *Block, damaged bool) {
 // from 1, and the number of damaged rows.
 type damagedRows struct{ first, count int }
 
-// in is a lookup of the rows that are known to be damaged in the given state. The result is keyed
-// by import id.
+// in returns the rows of the given state that are known to be damaged, keyed by import id.
 func (d *knownDamage) in(st *State) map[string]damagedRows {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -22,8 +22,8 @@ import (
 
 // Person identifies a row owner (a customer) in any table. It lists every value that an owner
 // column could store for the owner's id. The same id can be written in several ways, such as 77 and
-// 77.0, so the list has the hash of each form. For an integer id, it also has a value for numeric
-// columns (see `numbered`).
+// 77.0, so the list has the hash of each form. If the id is an integer, the list also has an entry
+// that matches numeric owner columns (see the `numbered` function).
 type Person []float64
 
 // wholeNumber matches an integer such as 77. It also matches 77.0, because pandas writes integers
@@ -47,12 +47,12 @@ func Named(id string) (Person, error) {
 }
 
 // numbered converts an owner id from a numeric column to the value that a Person stores for it. The
-// result is above the range of hashed ids, so it never equals a hash. The two must be kept apart,
-// because 0077 and 77 are the same owner in a numeric column but different owners in a hashed
-// column.
+// result is above the range of hashed ids, so it never equals a hash. Numeric and hashed ids must
+// be kept apart: 0077 and 77 are the same owner in a numeric column, but different owners in a
+// hashed column.
 func numbered(id float64) float64 { return schemas.OwnerHashes + 1 + id }
 
-// placed is a column and the index range [from, to) of its values in a row.
+// placed is a column together with its position in a row. The column's values are row[from:to].
 type placed struct {
 	*schemas.Column
 	from, to int

@@ -17,8 +17,8 @@ import (
 
 // backfillKeys assigns keys to rows that were stored before the table had a key column. Each such
 // row gets the key of an incoming row with equal values. If several stored rows match the same
-// incoming row, only one of them gets the key. The result is the number of the other copies.
-// `absent` lists the columns that the imported file lacks.
+// incoming row, only one of them gets the key. `copies` counts the matching rows that did not get
+// it. `absent` lists the columns that the imported file lacks.
 func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
 	var blocks []*engine.Block
 	feedback := u.tx.Base().Feedback()
@@ -52,9 +52,9 @@ func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int,
 	return copies, err
 }
 
-// fewerNames orders two lists of missing columns (see missingIdentifiers), with the shorter list
-// first. As a result, stored rows that have a value in the owner column are matched before rows
-// that lack one.
+// fewerNames compares two lists of missing columns (see missingIdentifiers), and sorts the shorter
+// list first. This makes backfillKeys match the stored rows that have an owner before those that
+// have none.
 func fewerNames(a, b string) int {
 	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
@@ -89,8 +89,8 @@ func namedIn(names string) func(*schemas.Column) bool {
 	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
-// backfillKeysOf does the work of backfillKeys for one group of stored rows: those that lack
-// exactly the key and owner columns in `names`. It skips the rows of an earlier import if they
+// backfillKeysOf runs backfillKeys on one group of stored rows. `names` lists the key columns and
+// owner columns in which this group's rows have no value. An earlier import is skipped if its rows
 // might match the incoming rows only by coincidence.
 func (u *upsert) backfillKeysOf(
 	ctx context.Context, blocks []*engine.Block, names string, absent []string,
@@ -109,8 +109,9 @@ func (u *upsert) backfillKeysOf(
 	for k := range every {
 		every[k] = k
 	}
-	// Each incoming row replaces the stored row that it matched. Mark all columns as absent from
-	// the file, so that the stored value is kept wherever the incoming row has no value.
+	// Each incoming row replaces the stored row that it matched. Wherever the incoming row has no
+	// value, the stored value must be kept. Marking all columns as absent from the file has that
+	// effect.
 	keep := u.absent.number(every)
 	err = pairs.Each(func(r *sorter.Record) error {
 		u.setMatched(int(r[1]))

@@ -12,15 +12,15 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// feedbackKeys prevents prediction feedback from adding a row with a duplicate row key. The table
-// may already have a row with that key, from a file or from another prediction. That row's label is
-// then treated as an outcome that was reported earlier.
+// feedbackKeys prevents prediction feedback from adding a row whose row key is already in the
+// table. The existing row may have come from a file or from another prediction. Its label is
+// treated as an outcome that was reported earlier.
 type feedbackKeys struct {
 	tx   *table.Tx
 	keys *schemas.Keys // nil if the table has no key
 	// the table's key index; nil until keyOf first sees a row with a key
 	index *table.KeyIndex
-	// labels holds the label of each key that the current request has contained so far.
+	// `labels` maps each row key seen so far in the current request to its label.
 	labels map[keyindex.Key]float64
 	rows   engine.Rows // the last block read, including corrections
 }
@@ -50,10 +50,10 @@ func (f *feedbackKeys) close() {
 	}
 }
 
-// others returns those rows of an outcome that should be stored as feedback. It omits a row if a
-// row with the same key already came from a file or from another prediction. If `replace` is true,
-// it also corrects the label of that existing row. `known` holds the rows that are already stored
-// for this outcome.
+// others returns the rows of outcome o that should be stored as feedback. It omits a row if the
+// table already has its row key, from a file or from another prediction. If `replace` is true, the
+// label of that existing row is corrected. `known` holds the rows that are already stored for this
+// outcome.
 func (f *feedbackKeys) others(
 	o Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
@@ -62,8 +62,8 @@ func (f *feedbackKeys) others(
 	}
 	at := f.tx.Schema().LabelPlace()
 	for _, row := range o.Rows {
-		// This outcome already has stored rows, and the new row will reuse their input values.
-		// Compute the key from those values and the new label.
+		// Rows are already stored for this outcome, and the new row will reuse their input values.
+		// Compute the row key from those values and the new label.
 		if len(known) > 0 {
 			label := row[at]
 			row = slices.Clone(known[len(known)-1].row)
@@ -97,9 +97,9 @@ func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
 	})
 }
 
-// elsewhere reports whether the table has a row with the given key, apart from the current
-// outcome's own rows (`known`). If that row has a different label, elsewhere corrects the label
-// when `replace` is true, and otherwise returns an error.
+// elsewhere reports whether the table has a row with the given row key. It ignores the rows already
+// stored for the current outcome (`known`). If the row that it finds has a different label, it
+// returns an error, or corrects the label if `replace` is true.
 func (f *feedbackKeys) elsewhere(
 	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {

@@ -19,9 +19,10 @@ import (
 // or blocked by a tombstone. Once the lock is held, the remaining rows are therefore converted to
 // the table's current schema. The schema changes that they need are committed together with them.
 
-// growSchema adds the rows' new categories, ids and ranges to the table's schema, and converts the
-// rows to that schema in place. The rows must have been parsed with the schema of g, and expired or
-// blocked rows must already have been removed. The transaction must hold the lock.
+// growSchema extends the table's schema with the new categories, ids and ranges that occur in the
+// rows. It converts the rows to the extended schema in place. The rows must have been parsed with
+// g.Schema(), and expired or blocked rows must already have been removed. The transaction must hold
+// the table's edit lock.
 func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grown, error) {
 	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
@@ -32,8 +33,8 @@ func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grow
 }
 
 // rebaseGrowth is like growSchema, but takes an iterator (`each`) instead of a slice of rows. The
-// iterator must call `adopt` on every row to convert it. The iterator is not called if the rows
-// need no conversion.
+// iterator must pass every row to the `adopt` function, which converts the row. If no conversion is
+// needed, the iterator is not called.
 func rebaseGrowth(
 	tx *table.Tx, g *growth.Growth, each func(adopt func(schemas.Row) error) error,
 ) (growth.Grown, error) {
@@ -48,8 +49,8 @@ func rebaseGrowth(
 	return applySchemaGrowth(tx, next)
 }
 
-// applySchemaGrowth makes the extended schema of g the table's new schema when the transaction
-// commits. The argument g must have started from the table's current schema.
+// applySchemaGrowth makes g.Schema() the table's schema when the transaction commits. That schema
+// must be an extension of the table's current schema.
 func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 	tx.UseSchema(tx.Base().Schema)
 	if g.Changed() {
@@ -61,8 +62,8 @@ func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 	return g.Grown(), nil
 }
 
-// grow adds the new categories, ids and ranges in the file's rows to the table's schema. The
-// transaction must hold the lock.
+// grow extends the table's schema with the new categories, ids and ranges that occur in the file.
+// The transaction must hold the table's edit lock.
 func (f *fileWriter) grow(ctx context.Context) (grown growth.Grown, err error) {
 	tx, renumbered := f.tx, false
 	if tx.Base().Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {

@@ -48,8 +48,9 @@ type KeyIndex struct {
 	// was first seen.
 	fresh *sorter.Sorter
 
-	// unknownUntil is the Unix time until which new keys get UnknownFirstSeen after a restore. It
-	// is 0 until FirstSeenOfNew loads it.
+	// unknownUntil is a Unix time that is set after a restore from a backup. Keys that arrive
+	// before this time are recorded as having an unknown first-seen time (UnknownFirstSeen). The
+	// field is 0 until FirstSeenOfNew loads it.
 	unknownUntil int64
 	gaps         []keyindex.Gap
 }
@@ -202,9 +203,9 @@ func (x *KeyIndex) Flush() error {
 	})
 }
 
-// Append appends a row whose key belongs to no stored row, and records the key for the index. If
-// the table has had the key before, m.FirstSeen must be its original first-seen time; otherwise it
-// must be 0. If m.Part is empty, the split is derived from the key.
+// Append adds a row and records its row key for the index. No stored row may have the same key. If
+// a removed row had the key, m.FirstSeen must be the time when the key was first seen; otherwise it
+// must be 0. If m.Part is empty, the row's split is derived from the key.
 func (x *KeyIndex) Append(
 	a *engine.Appender, row schemas.Row, m engine.Meta,
 ) (place uint64, err error) {
@@ -223,10 +224,10 @@ func (x *KeyIndex) Append(
 	return place, x.Note(key, place, m.FirstSeen)
 }
 
-// keyGapsName is the name under which a table stores the key ranges whose index entries were lost
-// to damage. A key in such a range may belong to a row that was stored and later removed. If that
-// row is imported again, it must not be treated as new, because that would give it a second privacy
-// budget. See KeyIndex.Find.
+// keyGapsName is the name of a value stored in a table. The value lists the ranges of row keys
+// whose index entries were lost to damage. A key in such a range may belong to a row that was
+// stored and later removed. If that row is imported again, treating it as new would give it a
+// second privacy budget. See KeyIndex.Find.
 const keyGapsName = "key gaps"
 
 func (tx *Tx) keyGaps() (gaps []keyindex.Gap, err error) {

@@ -17,9 +17,9 @@ import (
 // tombstones.
 const TombstonesValue = "tombstones"
 
-// NewGate returns the filter that drops a transaction's new rows if they are expired or blocked by
-// a tombstone. It computes a row's age from the confirmed time (the latest time that the node
-// trusts), and not from the current clock.
+// NewGate returns a filter for the transaction's new rows. The filter drops rows that are expired
+// or blocked by a tombstone. A row's age is measured against the latest time that the node trusts,
+// not against the current clock.
 func (tx *Tx) NewGate() *forget.Gate {
 	tx.gated = true
 	_, cutoff := tx.table.policy.Moment(0).Cutoffs(tx.Schema().Name)

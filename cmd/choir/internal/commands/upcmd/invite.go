@@ -120,8 +120,8 @@ func (c *InviteCommand) checkNameUnused(ctx context.Context, f *client.Federatio
 	return nil
 }
 
-// openDeployment returns the running federation whose directory contains the working directory. It
-// returns an error if other machines cannot reach the federation.
+// openDeployment returns the running federation of the `choir up` directory in which the command
+// was run. It returns an error if other machines cannot reach the federation.
 func (c *InviteCommand) openDeployment(ctx context.Context, t *cli.Terminal) (*deployment, error) {
 	folder := upfolder.Nearest()
 	if folder == "" {
