@@ -89,8 +89,8 @@ func (c *Coordinator) streamPublic(
 	err := serve(ctx, [32]byte(req.Id), req.Offset, minPublicChunk,
 		func(m *choirv1.BlobChunk) error {
 			total = max(total, m.Total)
-			// The receiver already has the last req.Omit bytes of the blob, so cut them off. If
-			// only those bytes remain, send the chunk unchanged, because a chunk must not be empty.
+			// The receiver already has the last req.Omit bytes of the blob, so cut them off. As an
+			// exception, cut nothing if that would leave the chunk empty, which is not allowed.
 			if left := total - req.Offset - sent; left > req.Omit {
 				m.Data = m.Data[:min(uint64(len(m.Data)), left-req.Omit)]
 			}

@@ -20,9 +20,9 @@ type runMetrics struct {
 	failed, overdue, age *prometheus.Desc
 
 	mu sync.Mutex // guards due
-	// `due` maps each recurring job to the time at which its run was scheduled to start, in Unix
-	// milliseconds. The replicated state does not record this time for a job's first run. For that
-	// run, the map holds the time at which this collector first saw the job.
+	// The `due` map holds the scheduled start of each recurring job's run, in Unix milliseconds.
+	// The replicated state records no such time for a job's first run. In that case, the map holds
+	// the time at which this metrics collector first saw the job.
 	due map[string]int64
 }
 

@@ -57,11 +57,11 @@ func (c *lineageService) Learnt(
 }
 
 // keptContributions returns a node's contributions to the models that are still stored for job j.
-// These models may derive from other jobs' models, so the result can cover several jobs. It maps
-// each job's name to the node's last contribution in that job.
+// The result maps job names to the node's last contribution in each job. It can include other jobs,
+// because j's models may derive from the models of those jobs.
 //
-// Recalled models are skipped. So is an uploaded model that has been released, because releases are
-// reported separately.
+// Recalled models are skipped. An uploaded model is skipped if it has been released, because
+// releases are reported separately.
 func keptContributions(
 	contributed audit.Taught, s *state.State, j *state.Job,
 ) map[string]audit.Contribution {

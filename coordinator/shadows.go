@@ -12,10 +12,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// streamChain sends a node the differences that bring its shadow model up to date. The shadow model
-// is the approximation of the global model that nodes train from. The differences lead from the
-// node's version (req.Base) to the requested version (req.Id), and are concatenated into one blob.
-// The blob is empty if they are not available.
+// streamChain sends a node the differences that update its shadow model, which is the approximation
+// of the global model that nodes train from. The node has the version req.Base and wants the
+// version req.Id. All differences between these versions are concatenated into one blob. If the
+// differences are not available, the blob is empty.
 func (c *Coordinator) streamChain(
 	ctx context.Context, req *choirv1.BlobRequest, send func(*choirv1.BlobChunk) error,
 ) error {
@@ -43,7 +43,7 @@ func (c *Coordinator) streamChain(
 			next.Data, m = part.Data, &choirv1.BlobChunk{}
 			return send(next)
 		})
-		// Reading the blob with this model difference failed. When the node receives this error, it
+		// A stored model difference could not be read. Report this to the node, which then
 		// downloads the whole model instead.
 		if err != nil && ctx.Err() == nil {
 			return status.Errorf(codes.DataLoss, "read model difference %v: %v", d.Blob, err)
@@ -82,8 +82,8 @@ func droppedShadows(was, now *state.Job) []state.Digest {
 		func(id state.Digest) bool { return slices.Contains(stay, id) })
 }
 
-// releasableJobs returns the jobs in the list whose models a node may delete. Such a job has ended,
-// and has no canary release that the node might still receive.
+// releasableJobs filters a list of jobs, and returns those whose models a node may delete. A job
+// qualifies if it has ended and has no canary release that the node might still receive.
 func releasableJobs(s *state.State, jobs []string) (done []string) {
 	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
 		if s.Jobs[name].Ended() && !slices.ContainsFunc(canary.Running(s),

@@ -35,9 +35,10 @@ type Combination struct {
 	Trusted []int32   // the server's trusted update; nil unless RuleNeeds.Trusted is set
 	Seed    uint64    // random seed of this round, for randomised rules
 	Out     []float64 // the result, in grid units; initially zero
-	// Finer is the factor that converts a length from steps of Algorithm.Grid to steps of this
-	// round's quantisation grid. 0 is treated as 1. The factor is needed because a rule's settings
-	// always refer to Algorithm.Grid, whereas the adaptive codec changes the grid in each round.
+	// The `Finer` field is the step size of the configured quantisation grid (Algorithm.Grid)
+	// divided by the step size of this round's grid. 0 is treated as 1. The two grids can differ,
+	// because the adaptive codec changes the grid in each round. A rule's settings always refer to
+	// the configured grid.
 	Finer float64
 }
 

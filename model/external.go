@@ -37,7 +37,8 @@ func (a Architecture) IsExternal() bool {
 }
 
 // ReadExternal reads the initial model of an external architecture from its safetensors file. The
-// result has no schema yet. The schema argument only selects the loss, and may be nil.
+// `schema` argument is used only to select the loss, and may be nil. It is not stored in the
+// returned model.
 func (a Architecture) ReadExternal(
 	h Head, input []int, outputs int, schema *schemas.Schema,
 ) (*Model, error) {
@@ -143,8 +144,9 @@ func (m trainerFormat) export() ([]byte, error) {
 	return bytes.Join(parts, nil), err
 }
 
-// native converts an external model to one that choir can run itself. It uses the trainer's layer
-// list if possible, and otherwise its ONNX graph. The error explains why conversion is impossible.
+// native converts an external model to one that choir can run itself. It uses the list of layers
+// that the trainer saved. If that fails, it uses the saved ONNX graph. If the model cannot be
+// converted, the error explains why.
 func (m trainerFormat) native() (_ *Model, err error) {
 	e, native := m.External, *m.Model
 	switch {

@@ -47,8 +47,8 @@ type fileSpec struct {
 
 func newFileSpec(s Spec) fileSpec {
 	if hidden, ok := nn.Spec(s).Hidden(); ok && CheckMLP(s.Input[0], hidden) == nil {
-		// Store only the layer widths. This is done only for a network within CheckMLP's limits,
-		// because the decoder rejects larger networks in this short form.
+		// Use the short form, which stores only the layer widths. The decoder accepts this form
+		// only for networks that pass CheckMLP.
 		return fileSpec{Inputs: s.Input[0], Hidden: hidden}
 	}
 	return fileSpec{Input: s.Input, Layers: s.Layers, Loss: s.Loss}

@@ -66,12 +66,12 @@ var (
 // core.
 type Trainer struct {
 	network *Network
-	// tally trains the part of the model that learns from summed counts or histograms, such as
-	// trees. It is nil if the model learns only by gradient descent.
+	// The `tally` field trains models such as trees, which learn from summed counts or histograms.
+	// It is nil if the whole model learns by gradient descent.
 	tally     family.Tally
 	gradients *nn.Trainer // nil if no part of the model is trained by gradient descent
-	// cache holds data derived from the training examples, for reuse in later boosting rounds. The
-	// `digest` field is the hash of those examples. Train clears the cache when the hash changes.
+	// cache holds data derived from the training examples, for reuse in later boosting rounds.
+	// Train clears the cache when the hash of the examples (digest) changes.
 	cache  family.Cache
 	digest uint64
 	seed   maphash.Seed
@@ -92,17 +92,18 @@ func NewTrainer(network *Network, batch int) (*Trainer, error) {
 	return t, err
 }
 
-// Train trains params in place; params must hold Network.Size() values. x holds consecutive
-// examples, and y holds their targets. The final, smaller batch of an epoch is also used.
+// Train trains params in place; params must hold Network.Size() values. x holds the examples one
+// after another, and y holds their targets. The last batch of an epoch is used even if it is
+// incomplete.
 //
 // On any error, params is unchanged. An error about invalid input identifies the first example or
 // target that the network cannot use. The error wraps ErrDiverged if the loss or a parameter
 // becomes NaN or infinite. If ctx is cancelled, Train stops before the next step and returns ctx's
 // error.
 //
-// A layer that counts which items occur together is recomputed from these examples, and its earlier
-// counts are discarded. Trees run one boosting round per epoch and report no loss. See Private for
-// the differences in private training.
+// If a layer counts which items occur together, Train discards its counts and recomputes them from
+// x. Tree models run one boosting round per epoch and report no loss. See [Private] for how private
+// training differs.
 func (t *Trainer) Train(
 	ctx context.Context, params, x, y []float32, cfg TrainConfig,
 ) (done Training, err error) {
@@ -209,9 +210,9 @@ var errNoLoss = errors.New(
 	"loss: counts models and tree models have no training loss; create a Trainer for " +
 		"Network.Trained instead")
 
-// Touched returns, in order, the parameter ranges that the last call to Train may have changed.
-// These are all parameters except frozen layers and embedding rows that no example used. The result
-// is valid until the next call. It is nil for models without gradients, such as trees.
+// Touched returns, in order, the parameter ranges that the last call to Train may have changed. The
+// ranges exclude frozen layers, and embedding rows that no example used. The result is valid until
+// the next call. It is nil for models without gradients, such as trees.
 func (t *Trainer) Touched() []Range {
 	if t.gradients == nil {
 		return nil
@@ -219,8 +220,9 @@ func (t *Trainer) Touched() []Range {
 	return t.gradients.Touched()
 }
 
-// Reset undoes the last call to Train by copying the parameters that it may have changed (see
-// Touched) from global back to params. params must have been equal to global before that call.
+// Reset undoes the last call to Train. The slice `global` must hold the values that `params` had
+// before that call. Reset copies back only the parameters that may have changed (see
+// [Trainer.Touched]).
 func (t *Trainer) Reset(params, global []float32) {
 	if t.gradients != nil {
 		t.gradients.Reset(params, global)

@@ -25,8 +25,11 @@ type Builtin struct {
 // Expected is a reference result, either published in the experiment's source or measured with
 // another program.
 type Expected struct {
-	// Metric is the kind of result. It is "accuracy", "rounds_to" for the number of rounds needed
-	// to reach the accuracy in Level, or "claim" for a statement without a number.
+	// Metric is the kind of result:
+	//
+	//   - "accuracy": an accuracy
+	//   - "rounds_to": the number of rounds needed to reach a target accuracy (Level)
+	//   - "claim": a statement without a number
 	Metric string `json:"metric"`
 	// Rounds lists the rounds over which the accuracy is averaged. If it is empty, the last round
 	// is used.

@@ -12,9 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A job is recurring if its specification sets every_ms. Such a job never finishes. After each run,
-// it is idle (shown as "resting") until it trains again from the served model. An idle job keeps
-// the state "running", so it can be paused, resumed and stopped like any other job.
+// A job is recurring if its specification sets `every_ms`. Such a job never finishes. Between runs
+// it is idle, which is displayed as "resting". The next run trains from the served model. An idle
+// job's state is still "running", so it can be paused, resumed and stopped like any other job.
 
 // actionRetrain is the ControlJob action that starts the next run of an idle recurring job. Only
 // the leader can propose it.
@@ -40,9 +40,9 @@ func Again(job string, time int64, term uint64) *choirv1.Command {
 func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
 	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
 	t.setReason(j, reason)
-	// The run that just ended was a trial, which must not shift the regular schedule. Keep the next
-	// run's original due time. Postpone it only if the nodes would get a break of less than a
-	// quarter of the job's interval.
+	// The run that just ended was a trial, which must not shift the regular schedule. The next run
+	// therefore keeps its original due time. If necessary, it is postponed so that the nodes can
+	// rest for a quarter of the job's interval.
 	if j.Runs.Due > 0 {
 		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
 	}
@@ -52,8 +52,8 @@ func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason
 // runNow makes an idle job's next run due immediately, for example because new rows have arrived.
 // It returns false and changes nothing if the job may not run early.
 //
-// Before protocol version 4, it always returns false, because Job.Ending is not set. A request for
-// an early run in an old Raft log is therefore rejected on replay, as it was originally.
+// Protocol versions before 4 did not allow early runs. They never set Job.Ending, so runNow always
+// returns false for them. Replaying an old Raft log therefore still rejects such requests.
 func (s *State) runNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Time == 0 || j.hasFixedSchedule() || s.HeldByRecall(j) {
 		return false
@@ -153,16 +153,15 @@ func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Basel
 	return actionRetrain
 }
 
-// keepsUnreleasedModel reports whether a job's next run continues from the last run's model,
-// although that model was not good enough to be released. Normally, each run starts from the served
-// release.
+// keepsUnreleasedModel reports whether a job's next run continues from a model that was not good
+// enough to be released. Normally, each run starts from the served release.
 //
-// This exception applies only to a private job that reads a window of recent days. Its runs are
-// short and noisy, so even a useful run often fails to beat the release. Discarding all such runs
-// could leave a poor release in place indefinitely.
+// Only a private job that reads a window of recent days keeps such a model. Its runs are short and
+// noisy, so even a useful run often fails to beat the release. Discarding all such runs could leave
+// a poor release in place indefinitely.
 //
-// If no run beats the release for the length of one window, the job restarts from the release, so
-// that a bad model does not persist. After a rollback, the job also restarts from the release.
+// A bad model must not persist either. The job therefore returns to the release if a whole window
+// of days passes without a run that beats it. The job also returns to the release after a rollback.
 func (s *State) keepsUnreleasedModel(j *Job, spec *choirv1.JobSpec) bool {
 	r, ok := s.Baseline(spec)
 	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 || j.Statistics.IsZero() ||
@@ -206,9 +205,9 @@ func (s *State) checkDeletable(r Release) error {
 	return nil
 }
 
-// restingUntil describes when an idle job runs next, or returns "" if the job is not idle. If the
-// next run will apply a pending change to the job's settings, the description has no time, because
-// the leader decides when that run starts.
+// restingUntil describes when an idle job runs next, or returns "" if the job is not idle. The
+// description omits the time if the next run will apply a change to the job's settings. The leader
+// decides when such a run starts.
 func (s *State) restingUntil(j *Job) string {
 	if j.Wakes == 0 || j.State != JobRunning {
 		return ""

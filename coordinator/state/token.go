@@ -126,8 +126,8 @@ func (t *transition) useFleetToken(u tokenUse, token Token) (fresh bool, err err
 	return true, nil
 }
 
-// tokenReused returns the error for a used token that is presented with another key. The first time
-// this happens for a token, it also records an incident.
+// tokenReused returns the error for a token that is used again with a different public key. It also
+// records an incident, but only once per token.
 func (t *transition) tokenReused(u tokenUse, token Token) error {
 	if !token.Incident {
 		token.Incident = true

@@ -109,8 +109,8 @@ func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 	}
 	s.Schema = schema.Encode()
 	if !jobspec.IsPlain(schema) && s.StudentRate == jobspec.DefaultStudentRate {
-		// By default, a student that reads ids, texts or images uses the job's own learning rate. A
-		// StudentRate of 0 selects that rate.
+		// If the model reads ids, texts or images, its student model is trained with the job's own
+		// learning rate by default. Setting StudentRate to 0 selects that rate.
 		s.StudentRate = 0
 	}
 	return s, nil
@@ -131,16 +131,16 @@ func FromSpec(s *choirv1.JobSpec) (Description, error) {
 	return d, nil
 }
 
-// TrainerDataSchema returns a placeholder for the shape of the examples in a job whose trainers
-// read their own data. choir never sees those examples. The placeholder has two outputs, so that
-// the trainers' evaluations are treated as those of a classifier.
+// TrainerDataSchema returns a placeholder example shape. It is for jobs whose trainers read their
+// own data, which choir never sees. The placeholder has two outputs, so that choir evaluates the
+// model as a classifier.
 func TrainerDataSchema() *choirv1.Examples {
 	return &choirv1.Examples{Input: []uint32{1}, Outputs: 2}
 }
 
 // algorithm returns a binding that copies the algorithm settings between the job description and
-// the specification. It also copies the `window` setting, which the specification stores with the
-// algorithm's privacy settings.
+// the job specification. The binding also copies the `window` setting, because the specification
+// stores it among the algorithm's privacy settings.
 func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	return binding{
 		write: func() (err error) {
@@ -165,9 +165,9 @@ func (d *Description) algorithm(s *choirv1.JobSpec) binding {
 	}
 }
 
-// recurrence returns the binding for the setting "every", which makes a job recur. The coordinators
-// increase the specification's Rounds with each run, so the number of rounds per run is stored
-// separately, in EveryRounds.
+// recurrence returns a binding that copies the `every` setting, which makes a job recur. It also
+// stores the number of rounds per run in the specification's EveryRounds field. The Rounds field
+// cannot hold that number, because the coordinators increase it with each run.
 func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 	return binding{
 		write: func() error {
@@ -183,8 +183,8 @@ func (d *Description) recurrence(s *choirv1.JobSpec) binding {
 	}
 }
 
-// defaultDuration is the default for a job's `duration` setting, which is how long the job waits
-// for nodes that make no progress.
+// defaultDuration is the default for a job's `duration` setting. The setting limits how long a job
+// waits for nodes that make no progress.
 const defaultDuration = 30 * time.Second
 
 func writeDuration(d *time.Duration) (uint64, error) {
@@ -214,8 +214,9 @@ func gate(key string, value *float64, field *int64) binding {
 	}, fromMillionths)
 }
 
-// student returns the binding that copies the student's architecture between the job description
-// and the specification. The specification stores the architecture as JSON, and omits the default.
+// student returns a binding that copies the student model's architecture between the job
+// description and the job specification. The specification stores the architecture as JSON. It
+// stores nothing for the default architecture.
 func student(value *model.Architecture, field *[]byte) binding {
 	return binding{
 		write: func() (err error) {

@@ -17,8 +17,8 @@ import (
 // history. The model outputs a score for every id up to the maximum. Ranks and recommendations
 // exclude items that the owner already has, unless the model allows repeats.
 type nextItemTask struct {
-	// label is the column to predict. It is nil if the task was created without a schema, which is
-	// enough to compute metrics from an existing Evaluation.
+	// label is the column to predict, or nil if the task was created without a schema. Such a task
+	// can still compute metrics from an existing Evaluation.
 	label    *schemas.Column
 	from, to int  // features[from:to] holds the customer's history of item ids
 	k        int  // number of items to recommend
@@ -62,8 +62,8 @@ func newNextItemTask(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 }
 
 // newNextItemTaskFromRows returns the recommendation task for a schema in which each row contains
-// the customer's history. It identifies the history column by its range of ids: exactly one
-// sequence column must have the same max as the label.
+// the customer's history. The history column is the sequence column whose largest allowed id (max)
+// equals the label's. There must be exactly one such column.
 func newNextItemTaskFromRows(label *schemas.Column, features []schemas.Column) (Task, error) {
 	isHistory := func(c schemas.Column) bool {
 		return c.Kind == schemas.Sequence && c.Of == "" && c.Max == label.Max
@@ -128,8 +128,8 @@ func (nextItemTask) Measure(outputs, y []float32) (e model.Evaluation) {
 		// item. It starts at -1, because the loop also counts the true item.
 		rank := -1
 		for _, z := range scores {
-			// Unlike z >= target, this is also true if either score is NaN, so NaN never improves
-			// the rank.
+			// This test differs from `z >= target` only for NaN. It is true if either score is NaN,
+			// so a NaN never improves the rank.
 			if !(z < target) {
 				rank++
 			}
@@ -232,9 +232,11 @@ func (t nextItemTask) Answer(_ model.Thresholds, outputs []float32) []Tensor {
 	return []Tensor{items, scores}
 }
 
-// softmaxAt writes to dst the softmax probabilities of the recommended items. row holds the scores
-// of all items, and best holds the indices of the recommended ones, highest score first. Only those
-// items use float64 exponentials. Using them for all items would take as long as running the model.
+// softmaxAt writes to dst the softmax probabilities of the recommended items. `row` holds the
+// scores of all items. `best` holds the indices of the recommended items, highest score first.
+//
+// Only the recommended items are computed in float64. Doing so for all items would take as long as
+// running the model.
 func softmaxAt(dst []float64, row []float32, best []int, scratch []float32) {
 	if len(best) == 0 {
 		return

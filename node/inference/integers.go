@@ -77,8 +77,8 @@ func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	for i := range x {
 		x[i] = float64(at(i))
 	}
-	// Return the float64 values if none was rounded. Also return them if the tensor has too many
-	// rows: the request will be rejected anyway, so an exact conversion would be wasted.
+	// Return the float64 values if no integer was rounded. If the tensor has too many rows, skip
+	// the exact conversion too, because the request will be rejected anyway.
 	if !slices.ContainsFunc(x, jsonvalue.IsInexactInteger) || len(x) > maxRows {
 		return schemas.Values{Numbers: x}
 	}

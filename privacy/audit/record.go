@@ -245,9 +245,9 @@ func MaskingReason(reason string) bool {
 	return false
 }
 
-// Graver reports whether the incident reason `reason` is more severe than the earlier reason
-// `than`, which may be empty. A node's further incidents in an attempt are recorded only if they
-// are more severe than the previous one.
+// Graver reports whether the first incident reason is more severe than the second, which may be
+// empty. If a node already has an incident in an attempt, a further one is recorded only if it is
+// more severe.
 func Graver(reason, than string) bool { return severity(reason) > severity(than) }
 
 func severity(reason string) int {

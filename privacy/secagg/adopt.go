@@ -6,20 +6,24 @@ import (
 )
 
 // A node's keys and secret shares do not depend on its input. A group can therefore exchange them
-// before its members receive their next task (see Config.Ahead). In that case, the members'
-// signatures on their keys name the attempt but no model. Once the task is known, nodes and
-// coordinators call Adopt with the task's digest (Config.Work). Adopt adds the digest to the data
-// that the group agrees on, so all masks and confirmations are valid only for that task.
+// before its members receive their next task (see Config.Ahead). The members then sign their keys
+// for an attempt, without knowing the model.
+//
+// Once the task is known, nodes and coordinators call the Adopt methods with the task's digest
+// (Config.Work). This adds the digest to the data that the group agrees on. As a result, all masks
+// and confirmations are valid only for that task.
 
-// ErrChanged is returned by Node.Adopt if the node exchanged keys in advance, and has since changed
-// a value that it announced with those keys.
+// ErrChanged is returned by [Node.Adopt] if the node's configuration no longer matches what the
+// node announced when it exchanged its keys.
 var ErrChanged = errors.New("the node's weight, validation rows or policy changed after it " +
 	"announced them")
 
 // Adopt assigns a task to a Node that exchanged its keys and shares before the task was known (see
-// Config.Ahead). Call it once, between Open and Mask, with the node's configuration for the task.
-// The fields Weight, Evaluated, Job and Owner must not have changed since the key exchange. If they
-// have, Adopt erases the node's secrets and returns ErrChanged.
+// Config.Ahead). Call it once, after [Node.Open] and before [Node.Mask], with the node's
+// configuration for the task.
+//
+// The configuration fields `Weight`, `Evaluated`, `Job` and `Owner` must be the same as during the
+// key exchange. Otherwise Adopt erases the node's secrets and returns [ErrChanged].
 func (n *Node) Adopt(now Config) error {
 	was := &n.config
 	if n.step != opened || !was.Ahead {
@@ -42,9 +46,9 @@ func (d Demand) equal(o Demand) bool {
 // SignedFor reports whether the members signed their keys for the given task digest (Config.Work).
 func (r *Roster) SignedFor(work [32]byte) bool { return r.work == work }
 
-// Adopt assigns a task to groups that exchanged their keys before the task was known. It returns a
-// copy of r whose groups use the given task digest (Config.Work). It is the coordinator's
-// counterpart of Node.Adopt.
+// Adopt returns a copy of the roster whose groups are bound to the task with the given digest
+// (Config.Work). Coordinators call it if the groups exchanged their keys before the task was known.
+// Nodes call [Node.Adopt] instead.
 func (r *Roster) Adopt(work [32]byte) *Roster {
 	adopted := *r
 	adopted.Groups = make([]*Group, len(r.Groups))

@@ -144,8 +144,8 @@ func tooLargeError(bytes int) error {
 }
 
 // sealedFile is the encrypted temporary file of a blob that is being written. It holds the store's
-// lock (disk.Gate) only during each write. A caller that waits for the network between writes
-// therefore does not block Gate.Kill, which stops all writing.
+// lock (disk.Gate) only during each write, and not while the caller waits for the network. A slow
+// network therefore cannot delay Gate.Kill, the method that stops all writing.
 type sealedFile struct {
 	store *Store
 	// id is the blob id that is used as associated data when the file's blocks are encrypted.

@@ -49,9 +49,9 @@ type Draft struct {
 type DraftOptions struct {
 	Label   string // the column to predict; if empty, the label is guessed
 	NodesBy string // a column that only assigns rows to nodes; the schema ignores it
-	// Assume allows guessing format options that are helpful but not required, such as the positive
-	// class of a label with two values. Set it only if the file will later be read with the options
-	// that the draft returns (Draft.How).
+	// The `Assume` option lets inference also guess optional format settings, such as the positive
+	// class of a label with two values. Set it only if the file will later be read with the
+	// returned settings (Draft.How).
 	Assume bool
 }
 
@@ -76,9 +76,9 @@ func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*D
 	return d.draft()
 }
 
-// FromFile is like [FromReader] but accepts options. If it detects the file's encoding, number
-// format or date format and r can seek, it rereads the file with the detected options. The file
-// must then be read with the options in Draft.How.
+// FromFile is like [FromReader] but accepts options. It also tries to detect the file's encoding,
+// number format and date format. After a detection it rereads the file, provided that r can seek.
+// Later reads of the file must use the returned options (Draft.How).
 func FromFile(
 	f readers.Format, r io.ReadSeeker, name string, how readers.CSV, want DraftOptions,
 ) (*Draft, error) {
@@ -137,9 +137,8 @@ type drafter struct {
 	keepsValues bool // whether the profiles record every value
 	isJSON      bool // whether the file is in JSON Lines format
 
-	// These fields are used only in a joint draft, which is one schema for the files of several
-	// nodes. They hold the position of each row in the file, and the invalid cells that profiling
-	// skips.
+	// These fields record each row's position in the file, and the invalid cells that were skipped.
+	// They are used only when one schema is inferred from the files of several nodes.
 	lines       []int
 	locator     parse.Locator
 	outliers    []*outliers
@@ -312,8 +311,8 @@ func (d *Draft) take(p *profile) {
 	}
 }
 
-// add adds a profile for a new column. All profiles share one memory budget, so the last argument
-// gives the expected total number of columns.
+// add adds a profile for a new column. The last argument is the expected total number of columns.
+// It is needed because all profiles share one memory budget.
 func (d *drafter) add(name string, among int) *profile {
 	d.byName[name] = len(d.columns)
 	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)

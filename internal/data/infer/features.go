@@ -16,8 +16,8 @@ const (
 	// In classification, warn of label leakage if a column explains more than this fraction of the
 	// label's variance.
 	leakShare = .7
-	// In regression, the threshold for the leakage warning is higher, because strong predictors are
-	// often legitimate.
+	// In regression, warn of label leakage only above this fraction. It is higher than in
+	// classification, because strong predictors are often legitimate.
 	leakShareOfRank = .95
 )
 
@@ -51,7 +51,7 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 		func(p *profile) bool { return p.ignored == "" && !p.oneDay })
 	for _, p := range d.columns {
 		// The column that assigns rows to nodes can become a feature only if the schema is drafted
-		// for several nodes, as in `choir try`. d.keepsValues is true in that case.
+		// for several nodes, as in `choir try`. The flag d.keepsValues indicates such a draft.
 		if p.namesNodes && d.keepsValues && !p.owner {
 			p.listNodes(d.rows)
 		}
@@ -61,8 +61,8 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 		case p.hasPhrases():
 			p.asText()
 			out.ignore(Ignored{p.name, "the column contains short texts, which may be names", &p.column})
-		// Suggest a column definition that the user can add to include this ignored column. Do so
-		// only if the definition would not list any of the column's values.
+		// Ignore the column, but suggest a definition that the user can add to the schema. Only
+		// definitions without a list of categories are suggested.
 		case p.optional && p.column.Categories == nil:
 			out.ignore(Ignored{p.name, p.ignored, &p.column})
 		default:
@@ -74,16 +74,16 @@ func (d *drafter) chooseFeatures(label *profile, out *Draft) {
 	}
 }
 
-// hasPhrases reports whether a column that was inferred to hold ids mostly contains several words
-// per value, as short notes do.
+// hasPhrases reports whether a column that seemed to hold ids holds short texts instead. The main
+// sign is that most values contain several words.
 func (p *profile) hasPhrases() bool {
 	return p.column.Kind == schemas.ID && p.personal == "" && !p.header.ID && !p.header.Reference &&
 		!p.numbers && 2*p.digits < p.values && 2*p.blanks >= p.values
 }
 
 // listNodes handles the column that says which shop (node) each row belongs to. If there are only a
-// few shops, it makes this column a feature. Each local model is specific to its shop, so the
-// federated model needs to know the shop to predict equally well.
+// few shops, it makes this column a feature. The federated model can then adapt its predictions to
+// each shop, as the shops' local models do.
 func (p *profile) listNodes(rows int) {
 	const maxShops, rowsPerShop = 100, 10
 	shops := len(p.words)
@@ -99,8 +99,9 @@ func (p *profile) listNodes(rows int) {
 	}
 }
 
-// choose marks the column as ignored if it is unlikely to be a useful feature. `enough` is false if
-// the file has no usable features other than ids. In that case even weak columns are kept.
+// choose marks the column as ignored if it is unlikely to be a useful feature. Weak columns are
+// kept if the file has no usable features other than ids. The caller indicates this case by passing
+// false for `enough`.
 func (p *profile) choose(explained float64, enough bool, when *profile) {
 	switch kind := p.column.Kind; {
 	case p.ignored != "":
@@ -135,9 +136,9 @@ func (p *profile) warnOfLeak(explained float64, label *profile, out *Draft) {
 	out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", p.name, text))
 }
 
-// timeColumn chooses the schema's time column. In order of preference, this is a column with
-// varying dates, with a constant date, or with only times of day. Among equally good columns, it
-// chooses the one with the fewest missing values, and then the first.
+// timeColumn chooses the schema's time column. It prefers a column with varying dates, then one
+// with a constant date, and then one with only times of day. In a tie, it chooses the first column
+// with the fewest missing values.
 func (d *drafter) timeColumn() (best *profile) {
 	for _, p := range d.columns {
 		if p.column.Kind == schemas.Time && p.ignored == "" &&

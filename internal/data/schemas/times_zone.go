@@ -20,9 +20,9 @@ type Zones struct {
 	Written string
 }
 
-// wallTime parses text into the wall-clock time from which the hour, weekday and month are derived.
-// If the text is a number, TimeOf converts it to a time. Invalid text gives the zero time; the
-// error is reported elsewhere, when the time column is parsed.
+// wallTime parses text and returns its wall-clock time, which is used to derive the hour, weekday
+// and month. Numeric text is converted by the function TimeOf. Invalid text gives the zero time and
+// no error, because the code that parses the time column reports it.
 func (z Zones) wallTime(text string) time.Time {
 	var x float64
 	var t time.Time
@@ -41,7 +41,7 @@ func (z Zones) wallTime(text string) time.Time {
 	case z.Hours == "", t.IsZero():
 		return t
 	case !local:
-	// No conversion is needed if the time is already written in the zone z.Hours. A date without a
+	// No conversion is needed if the time is already in the target zone (z.Hours). A date without a
 	// time of day is never converted.
 	case z.Written == "", z.Written == z.Hours, day:
 		return t

@@ -31,9 +31,9 @@ type bin struct {
 	values [minDistinct]float64 // the first few distinct numbers in this bin; unused elements are 0
 }
 
-// minDistinct is the minimum number of distinct values for outliers to count as more than an
-// isolated event. Values are counted instead of rows, because a single event can put the same value
-// in many rows. Examples are one expensive product or one day's rainfall.
+// minDistinct is the number of distinct values that outliers must have to count as a pattern
+// instead of a single event. Counting rows would not work, because a single event, such as one
+// day's rainfall, can put the same value in many rows.
 const minDistinct = 3
 
 // stepOf returns the position (step) of a positive number on the histogram's logarithmic scale,
@@ -103,19 +103,19 @@ func (b *bin) addDistinct(line int, x float64) {
 type cusum struct {
 	excess float64 // excess is the CUSUM statistic. It is 0 while no shift in scale is in progress.
 	peak   float64 // peak is the largest CUSUM statistic reached during the current shift in scale.
-	// `ended` is the largest CUSUM statistic reached by an earlier, temporary shift in scale.
+	// largest CUSUM statistic of any shift in scale that has already ended
 	ended float64
 	// mean is the mean logarithmic bin position (step) of the numbers before the shift in scale.
 	mean float64
 	line int // line on which the shift in scale started
-	// `n` is the count of the numbers before the shift in scale. `sum` is the sum of their
-	// positions on the histogram's logarithmic scale.
+	// These fields describe the numbers that came before the shift in scale: how many there were
+	// (n), and the total of their positions on the logarithmic scale (sum).
 	n, sum int
 }
 
-// halfJumpSteps is a distance on the logarithmic histogram, in bins. It is half the distance
-// between a number and 100 times that number. Only numbers that are further than this from the mean
-// are evidence that the column's scale has changed.
+// halfJumpSteps is the number of histogram bins that correspond to a factor of about 10. On the
+// logarithmic scale, this is half of a jump by a factor of 100. A number is evidence of a change of
+// scale only if it is more than halfJumpSteps bins from the mean.
 const halfJumpSteps = 6.5
 
 func (h *cusum) observe(s *histogram, line, step, sign int) {
@@ -139,14 +139,13 @@ type summary struct {
 	values   []float64 // distinct values, at most minDistinct per bin
 	line     int       // first line of the file with a number in these bins
 	median   int       // median position of the numbers on the histogram's logarithmic scale
-	// mean is the mean of the numbers' logarithmic bin positions, and square is the sum of their
+	// These fields hold the mean of the numbers' positions on the logarithmic scale, and the sum of
 	// squared deviations from that mean.
 	mean, square float64
 }
 
-// tail summarises one end of the histogram, starting at the position `from` on its logarithmic
-// scale. If `sign` is 1, it covers the bins at or above that position. If `sign` is -1, it covers
-// those at or below it.
+// tail summarises the upper or lower end of the histogram. If `sign` is 1, it covers the bins at or
+// above the position `from`. If `sign` is -1, it covers the bins at or below that position.
 func (s *histogram) tail(from, sign int) (g summary) {
 	var sum, squares float64
 	for i, b := range s.bins {
@@ -180,9 +179,9 @@ func (s *histogram) tail(from, sign int) (g summary) {
 
 func (s *histogram) all() summary { return s.tail(s.first, 1) }
 
-// share returns the fraction of the column's numbers that the summary g covers. The denominator
-// includes zeros. If it did not, the fraction of large numbers would rise whenever small numbers
-// become 0, which would be mistaken for a change of unit.
+// share returns the fraction of the column's numbers that the summary g covers. Zeros count towards
+// the total. Otherwise, if small numbers became 0, the fraction of large numbers would rise and
+// look like a change of unit.
 func (s *histogram) share(g summary) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
 
 // top returns the position (step) of the highest bin on the logarithmic scale.

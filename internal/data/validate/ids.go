@@ -12,11 +12,11 @@ type ids struct {
 	exponent int      // first line with an id in exponent notation
 	line     int      // first line with an id of more than 15 digits
 	long     []string // the first few distinct ids with more than 15 digits
-	// zeros counts the digits after the 15th, summed over the ids in `long`. All these digits are 0
-	// unless `kept` is true.
+	// The `zeros` field counts the digits that follow the 15th digit, over all ids in `long`. If
+	// the `kept` flag is false, all these digits are 0.
 	zeros int
-	// kept is true if some id has a non-zero digit after the 15th, which shows that the id was not
-	// rounded.
+	// The `kept` flag is true if some id has a non-zero digit after the 15th digit. Such an id
+	// cannot have been rounded.
 	kept   bool
 	number int // first line with an id that is stored as a number and looks rounded
 	// float is true if an id is stored in a numeric type that cannot hold all of its digits.
@@ -25,22 +25,22 @@ type ids struct {
 
 const (
 	keptDigits = 15
-	// A spreadsheet replaces every digit after the 15th with 0. Ids are considered rounded if the
-	// distinct ids have at least minZeros such zeros in total. In a file with intact ids, this
-	// happens by chance once in ten thousand times.
+	// A spreadsheet replaces every digit after the 15th with 0. minZeros is the number of such
+	// zeros, summed over all distinct ids, that is needed to consider the ids rounded. One in ten
+	// thousand files with intact ids meets this test by chance.
 	minZeros = 4
-	// minZerosAfterKept is a stricter threshold, for a table whose long ids have been intact so
-	// far. Such a table may receive thousands of small batches, each of which could look rounded by
-	// chance. Its ids are considered rounded in either of these cases:
+	// minZerosAfterKept replaces minZeros for a table whose long ids have been intact so far. It is
+	// higher, because such a table may receive thousands of small batches, and each could look
+	// rounded by chance. The ids are considered rounded in either of these cases:
 	//
-	//   - At least severalIDs distinct ids have a total of minZerosAfterKept zeros after the 15th
-	//     digit.
+	//   - Three or more distinct ids (severalIDs) together have at least minZerosAfterKept zeros
+	//     after their 15th digits.
 	//   - At least minZerosAfterKept distinct ids look rounded.
 	minZerosAfterKept = 6
 	severalIDs        = 3
 
 	digitsKept = "kept"
-	digitsZero = "zero" // the node owner has confirmed ids that look rounded
+	digitsZero = "zero" // the ids look rounded, but the node owner has confirmed them
 )
 
 func (d *ids) observe(line int, text string) {
@@ -87,8 +87,9 @@ func hasLossyExponent(text string) bool {
 
 // check returns a warning if the column's ids look rounded, and otherwise nil.
 //
-// It also sets note.Digits, which records whether the table's long ids have been intact. The value
-// is carried over from earlier imports, so that it survives when they are deleted or expire.
+// It also records in note.Digits whether the table's long ids have been intact so far. Each import
+// copies this record from the earlier imports, so it is not lost when those imports are deleted or
+// expire.
 func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 	note.Digits = past.digits
 	found := &Warning{Kind: Rounded, Level: Certain, Hint: "different ids may have become " +

@@ -1,15 +1,17 @@
 // Package validate implements data validation for imported files, beyond syntax checks. File
 // readers call it while they parse.
 //
-// An unusable row is a BadRow. BadRowLimit skips such rows, and Skipped reports them.
+// An unusable row is a [BadRow]. A [BadRowLimit] skips such rows, and the [Skipped] type reports
+// them.
 //
-// A file can also be wrong although each value is valid. For every Column, a Checker tracks the
-// scale of the numbers, their units, and ids that a spreadsheet has rounded, and compares them with
-// the column's History in the table. A "jump" is a sudden change of scale, such as cents instead of
-// euros. Totals detects rows of totals, and CheckHeader detects a missing header. Each finding is a
-// Warning, and a Review decides which warnings reject the file.
+// A file can also be wrong although each value is valid. A [Checker] tracks three things for every
+// column: the scale of its numbers, their units, and ids that a spreadsheet has rounded. It
+// compares them with the column's [History] in the table. A "jump" is a sudden change of scale,
+// such as cents instead of euros. The [Totals] type detects rows of totals, and [CheckHeader]
+// detects a missing header. Each finding is a [Warning], and a [Review] decides which warnings
+// reject the file.
 //
-// Memory use does not grow with the file. The package never changes a value, and a Warning contains
+// Memory use does not grow with the file. The package never changes a value, and a warning contains
 // no row values.
 package validate
 
@@ -30,7 +32,7 @@ type Warning struct {
 	Kind    Kind
 	Level   Level
 	Column  string // empty if the warning applies to whole rows
-	Part    string // the file that contains Line, if the input has several files
+	Part    string // name of the affected file, if the input consists of several files
 	Line    int    // 0 if the warning applies to all lines
 	Message string // must not quote row values, because it may be stored
 	Hint    string
@@ -38,7 +40,7 @@ type Warning struct {
 	Pending Pending // how many numbers must be corrected to clear the warning
 
 	partial bool         // the jump in scale affects only some of the rows
-	code    reasons.Code // for a sudden change of scale: whether it is up or down
+	code    reasons.Code // direction (up or down) of a sudden change of scale
 }
 
 // Kind is the category of a warning.
@@ -46,7 +48,7 @@ type Kind int
 
 // The kinds of warnings.
 const (
-	Scale     Kind = iota // numbers are far larger or smaller than others
+	Scale     Kind = iota // some numbers are far larger or smaller than the rest
 	Units                 // currencies or percentage formats are mixed
 	Rounded               // ids have lost their last digits
 	BadHeader             // the header is missing, or has two rows
@@ -90,8 +92,8 @@ var (
 	ErrTotals = errors.New("this looks like a row of totals")
 )
 
-// Review holds the inputs and results of validating one file. The zero value knows nothing about
-// earlier imports, and rejects a file only for warnings of level `Certain`.
+// Review holds the inputs and results of validating one file. A zero Review has no history of
+// earlier imports, and rejects a file only for warnings of the highest level ([Certain]).
 type Review struct {
 	Past   map[string]*History // history per column; read-only
 	Strict bool                // also reject the file for warnings of level `Likely`
@@ -99,8 +101,8 @@ type Review struct {
 	// rows arrive in small batches.
 	Recent map[string][]float64
 	// Keyed is true if the table has a key column, so that a file can update existing rows.
-	// Warnings about sudden changes of scale are then deferred (see the Held field), so that
-	// CheckChanges can check just the new and changed values.
+	// Warnings about sudden changes of scale are then saved in the `Held` field. CheckChanges later
+	// repeats the test on only the new and changed values.
 	Keyed bool
 	Open  int // number of rows without a label
 	// Newest is the latest timestamp in the table's last rows, or zero if unknown.
@@ -112,8 +114,8 @@ type Review struct {
 	Notes  Notes     // output: metadata that the table should store
 	Warned []Warning // output: warnings that did not reject the file
 	Totals int       // output: how many rows were skipped because they hold totals
-	// Held is an output. If the table has a key column, warnings about sudden changes of scale are
-	// saved here instead of being reported; see CheckChanges.
+	// The `Held` field is an output. It collects warnings about sudden changes of scale that have
+	// not been reported yet. It is used only if the table has a key column; see CheckChanges.
 	Held []Warning
 
 	Sheet     string // output: the name of the sheet that was read, if the file is a workbook
@@ -122,9 +124,9 @@ type Review struct {
 	confirmed []Warning // changes of scale that the node owner has confirmed as correct
 }
 
-// Confirms reports whether the node owner, by confirming that this file is correct, has also
-// confirmed an earlier stored warning. That is the case if both concern a sudden change of scale in
-// the same column and direction.
+// Confirms reports whether a warning that was stored by an earlier import can be treated as
+// confirmed. This is the case if the node owner has confirmed a sudden change of scale in this
+// file, in the same column and direction.
 func (r *Review) Confirms(stored reasons.Warning) bool {
 	return slices.ContainsFunc(r.confirmed, func(w Warning) bool { return w.ID() == stored })
 }
@@ -133,8 +135,8 @@ func (r *Review) Confirms(stored reasons.Warning) bool {
 const maxListed = 8
 
 // Decide returns an error if any warning rejects the file. Otherwise it returns the texts of the
-// warnings. If `asIs` is true, the user has confirmed that the file is correct. Decide then ignores
-// all warnings except those about how ambiguous values were read (Notation).
+// warnings. Set `asIs` if the user has confirmed that the file is correct. Decide then considers
+// only warnings about ambiguous values (the kind [Notation]).
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
 	var stops []string
 	r.Warned = nil

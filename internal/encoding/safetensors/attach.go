@@ -74,8 +74,9 @@ func Detach(file []byte) (original []byte, attachments map[string][]byte, _ erro
 			original = file[min(cap(file)-cap(t.Body), len(file)):]
 		}
 	}
-	// Other programs read only the outer file's header, so that header must agree with the embedded
-	// original one. To check this, rebuild the outer header and compare it with the file's.
+	// The file has two headers: its own, and the embedded header of the original file. They must
+	// agree, because other programs read only the first. To check this, rebuild the first header
+	// from the original file and the attachments, and compare.
 	again, err := attachedParts(original, attachments)
 	if err != nil || !bytes.Equal(again[0][8:], f.Header) {
 		return nil, nil, fmt.Errorf("read attachments: %w",

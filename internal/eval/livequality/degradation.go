@@ -26,20 +26,20 @@ const (
 	// maxZScore caps the z-score of each daily value in the significance test, so that a single
 	// outlier cannot raise an alert.
 	maxZScore = 4
-	// incidentFactor sets the threshold for excluding past degradations from the estimate of a
-	// metric's noise. They would inflate the estimate and hide the next degradation. The threshold
-	// is incidentFactor times the smallest change that raises an alert. A daily value is excluded
-	// if it is worse than the node's median by more than this threshold.
+	// incidentFactor determines which past daily values are left out when a metric's noise is
+	// estimated. Values from a past degradation would inflate the estimate and hide the next
+	// degradation. A value is left out if it is worse than the node's median by more than
+	// incidentFactor times the alert threshold (minDegradation).
 	incidentFactor = 4
 	// minBaselinePoints is the number of earlier daily values that a node must have before its
 	// latest values are compared with them.
 	minBaselinePoints = 3
 )
 
-// spans lists the window sizes with which a metric is tested for degradation. For a window of size
-// n, a node's latest n daily values are compared with its earlier ones. Long windows detect slow
-// degradation. They also keep reporting a lasting degradation for several weeks, whereas a short
-// window would soon treat the bad values as normal.
+// The `spans` array lists the numbers of recent days that are tested for degradation. For each
+// number n, a node's latest n daily values are compared with its earlier values. Tests over many
+// days detect slow degradation. They also keep reporting a lasting degradation for several weeks,
+// whereas a test over a few days would soon treat the bad values as normal.
 var spans = [...]int{1, 2, 3, 6, 12, 24, 40}
 
 func isErrorMetric(key string) bool { return key == "rmse" }
@@ -61,9 +61,9 @@ func valueOf(key string, badness float64) float64 {
 	return max(-badness, 0)
 }
 
-// minDegradation returns the smallest change in a metric that raises an alert, on the scale of the
-// badness function. An RMSE must rise by 25%, and an AUC must fall by 0.05. A proportion such as
-// accuracy must fall by a tenth of its value, and by at least 0.02.
+// minDegradation returns the smallest change in a metric that raises an alert. The result uses the
+// same scale as the `badness` function. An RMSE must rise by 25%, and an AUC must fall by 0.05. A
+// proportion such as accuracy must fall by a tenth of its value, and by at least 0.02.
 func minDegradation(key string, baseline float64) float64 {
 	switch {
 	case isErrorMetric(key):
@@ -74,8 +74,8 @@ func minDegradation(key string, baseline float64) float64 {
 	return max(-baseline/10, .02)
 }
 
-// unitStdErr returns the standard error of a daily value of the metric that has weight 1
-// (Score.Weight). The result is on the scale that the function `badness` defines. For an AUC, the
+// unitStdErr returns the standard error of a metric's daily value, assuming that the value's weight
+// (Score.Weight) is 1. The result uses the same scale as the `badness` function. For an AUC, the
 // formula is exact at 0.5 (Mann and Whitney 1947) and approximate elsewhere.
 func unitStdErr(key string, baseline float64) float64 {
 	if isErrorMetric(key) {
@@ -88,9 +88,9 @@ func unitStdErr(key string, baseline float64) float64 {
 	return math.Sqrt(variance)
 }
 
-// robustStdDev estimates a standard deviation from a quantile of the absolute deviations, so that
-// outliers have little effect. It uses the 93rd percentile, which is high enough to reflect a
-// deviation that recurs on one day of each week.
+// robustStdDev estimates a standard deviation from the 93rd percentile of the absolute deviations.
+// A percentile is hardly affected by outliers. This one is high enough to capture a weekly pattern,
+// in which one day in seven deviates.
 func robustStdDev(sizes []float64) float64 { return eval.Quantile(sizes, .93) / 1.812 }
 
 // spanTest tests for a drop in a metric. It compares each node's latest daily values with the
@@ -98,8 +98,8 @@ func robustStdDev(sizes []float64) float64 { return eval.Quantile(sizes, .93) / 
 type spanTest struct {
 	key   string
 	nodes []nodeSpan
-	// overdispersion is the factor by which the daily values vary more than sampling error alone
-	// would explain. It is at least 1.
+	// overdispersion is the ratio of the observed variation of the daily values to the variation
+	// expected from sampling error. It is at least 1.
 	overdispersion float64
 	// dailyStdDev is the day-to-day standard deviation of the metric for all nodes combined.
 	dailyStdDev float64
@@ -199,8 +199,9 @@ func (t *spanTest) changeOf(n *nodeSpan) (c change) {
 		earlier += f.Weight
 	}
 	c.baseline, c.mean = n.baseline, c.mean/c.weight
-	// Each tested daily value adds 1 to the variance of the summed z-scores. The second term
-	// accounts for the uncertainty of the median that the values are compared with.
+	// The variance of the summed z-scores has two terms. The first is 1 for each tested daily
+	// value. The second is the uncertainty of the baseline median, with which the values are
+	// compared.
 	c.zVariance = float64(len(n.newer)) + math.Pi/2*root*root/earlier
 	return c
 }
@@ -244,8 +245,8 @@ func (t *spanTest) affected(fleet change) (nodes []string) {
 	return nodes
 }
 
-// testNodes tests each node separately for a drop in the metric, and adds the affected nodes to
-// `degraded`. Nodes that a test over fewer days has already added are skipped.
+// testNodes tests each node separately for a drop in the metric, and adds the affected nodes to the
+// `degraded` map. It skips nodes that are already in the map.
 func (t *spanTest) testNodes(degraded map[string]change) {
 	for i := range t.nodes {
 		n := &t.nodes[i]

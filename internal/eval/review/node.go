@@ -35,10 +35,11 @@ type NodeReview struct {
 	Columns []int64
 }
 
-// Scalars encodes the review as the list of integers that the node sends. If the job uses secure
-// aggregation (`masked` is true), age bands with too few rows are merged into older bands. Masking
-// alone would not hide the losses of those rows, because all rows in a band of the summed result
-// could come from one node.
+// Scalars encodes the review as the list of integers that the node sends.
+//
+// Set `masked` if the job uses secure aggregation. Age bands with too few rows are then merged into
+// older bands. Secure aggregation alone would not hide the losses in a small band, because this
+// node might be the only one with rows in that band.
 func (o *NodeReview) Scalars(masked bool) []int64 {
 	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)),
 		gains: make([]gainTotals, len(o.Gains)), columns: make([]big.Int, len(o.Columns))}
@@ -90,10 +91,10 @@ func (e *bigMoments) set(t eval.Sample) {
 	}
 }
 
-// mergeThinBands merges age bands (groups of rows of similar age) that have too few rows. It starts
-// with the newest band, and adds each band to the next older one until the `enough` callback
-// returns true. If the oldest band still has too few rows, the nearest newer band is added to it.
-// Rows move only to older bands, so a band never contains rows that are too old for it.
+// mergeThinBands merges age bands (groups of rows of similar age) that have too few rows. The
+// `enough` callback decides whether a band is large enough. Starting with the newest band, each
+// small band is merged into the next older one. If the oldest band remains too small, the nearest
+// newer band is merged into it. Rows therefore never move to a newer band.
 func mergeThinBands[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
 	var none, carried T
 	kept, oldest := -1, -1

@@ -14,12 +14,13 @@ import (
 // ones (see Zoom), fit on a node with the minimum memory setting.
 const (
 	maxBy = 2
-	// maxAggregates limits the total number of aggregates. Each group of rows (cell) in the result
-	// has one for its row count, and one for each column that the query summarises.
+	// maxAggregates limits the total number of aggregates in a query's result. Each group of rows
+	// (cell) has one aggregate for its row count, and one for each column that the query
+	// summarises.
 	maxAggregates = 1 << 15
 	maxQuantiles  = 1000 // maximum number of quantiles in the whole result
-	// maxBins is the maximum total number of histogram bins for estimating quantiles. A follow-up
-	// query that requests finer bins (see Zoom) may use the same number in addition.
+	// maxBins is the maximum total number of histogram bins for estimating quantiles. The finer
+	// bins of a follow-up query (see Zoom) have a separate limit of the same size.
 	maxBins = 1 << 18
 )
 
@@ -29,11 +30,14 @@ var ErrTooLarge = errors.New("the query is too large")
 // Plan is a validated query, together with the layout of the integer vector that each node sends in
 // response. It is safe for concurrent use.
 //
-// The vector starts with the result tables (see Part), one after the other. Each table has one cell
-// per group of rows. A cell starts with a node count and a row count. For each summarised column
-// (see Measure), it then holds a node count, a value count and optionally a sum. The histograms for
-// estimating quantiles follow the last table. Any finer histograms that the query requests (see
-// Zoom) come last.
+// The vector contains, in this order:
+//
+//   - the result tables (see [Part]), each with one cell per group of rows
+//   - the histograms for estimating quantiles
+//   - any finer histograms that the query requests (see [Zoom])
+//
+// A cell starts with a node count and a row count. For each summarised column (see [Measure]), it
+// then holds a node count, a value count and optionally a sum.
 type Plan struct {
 	Question
 	Schema *schemas.Schema
@@ -81,9 +85,9 @@ type measure struct {
 	sketch int // index of this column's quantile sketch among those of one result cell
 }
 
-// In a query's response vector, each result cell starts with a node count and a row count, followed
-// by its other values. Each summarised column within a cell has the same layout. These constants
-// are the offsets of the three parts.
+// These constants are offsets within a result cell of a query's response vector. A cell holds a
+// node count, a row count and then its remaining values. The section for each summarised column
+// within a cell uses the same offsets.
 const (
 	offsetNodes = iota
 	offsetCount

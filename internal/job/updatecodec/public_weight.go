@@ -18,12 +18,12 @@ func (r Round) ExactRows(u *fedavg.Update) int64 {
 	return u.Weight
 }
 
-// SetPublicWeight hides a node's exact number of rows by replacing the update's weight with the
-// rounded weight `public`, which must be at least ExactRows. It modifies u and returns the Round
-// with which to encode u.
+// SetPublicWeight hides a node's exact number of rows by replacing the update's weight with a
+// rounded weight (public). The rounded weight must be at least r.ExactRows(u). SetPublicWeight
+// modifies u, and returns the Round to use for encoding u.
 //
-// `capped` matters only if nodes send counts, such as tree histograms (see family.Tally). Pass true
-// if the node counted at most weight_cap rows, so that weight_cap is an upper bound on its counts.
+// Set `capped` if the node counted at most weight_cap rows. This flag matters only in rounds where
+// nodes send counts, such as tree histograms (see family.Tally).
 func (r Round) SetPublicWeight(u *fedavg.Update, public int64, capped bool) Round {
 	if r.Tally != nil {
 		r.public = hiddenExamplesWeight
@@ -71,12 +71,12 @@ func (r Round) announcedWeight(u *fedavg.Update) uint64 {
 	return 1 << bits.Len64(uint64(examples-1))
 }
 
-// SumOf collects the weights of a group's members, so that a node can compute how much of the
-// masked sum may come from its own update. `own` is the weight that this node announced.
+// SumOf collects the weights of a group's members, so that a node can compute its largest possible
+// share of the masked sum. `own` is the weight that this node announced.
 //
-// The other members' weights are capped at weightCap, because a weight can overstate the member's
-// number of rows. This happens when nodes send counts (see family.Tally): a node with slightly more
-// rows than the cap may announce the maximum weight to hide its row count.
+// The other members' weights are capped at weightCap, because a member may announce more weight
+// than it has rows. This happens in rounds where nodes send counts (see family.Tally). A node that
+// is only slightly above the cap may then announce the maximum weight to hide its row count.
 func SumOf(g *secagg.Group, sharers secagg.Set, own uint64, weightCap int64) weight.Sum {
 	s, found := weight.Sum{Own: own, Honest: g.Threshold() - 1 - g.Colluders}, false
 	for _, w := range g.Weights(sharers) {

@@ -12,11 +12,12 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A node's training update may be summed with those of any other members of its group. Its
-// evaluations may be summed only over its fixed set, because comparing sums over different nodes
-// could reveal them. In a round with SeparateEvaluations, the evaluations are therefore masked
-// separately and appended to the payload. The code calls this part the "second input". A node
-// without evaluations omits it.
+// A node's training update may be summed with the updates of any members of its group. Its
+// evaluations, however, may be summed only over its fixed set of nodes. Otherwise, comparing two
+// sums over different nodes could reveal one node's evaluations.
+//
+// If a round sets SeparateEvaluations, each node therefore masks its evaluations separately and
+// appends them to its payload. The code calls this optional part of the payload the "second input".
 
 // evaluations returns the layout of the separately masked evaluations for a fixed set of n nodes.
 func (r Round) evaluations(n int) (*frame, error) {
@@ -107,8 +108,8 @@ func (m *Masked) WithSets(sets [][]secagg.Set) error {
 	return nil
 }
 
-// scanSecond reads the separately masked evaluations at the end of a group member's payload. If
-// `into` is not nil, scanSecond adds them to the sum that `into` keeps for the member's fixed set.
+// scanSecond reads the separately masked evaluations at the end of a group member's payload. It
+// adds them to the running sum for the member's fixed set, unless the destination (into) is nil.
 func (g *maskedGroup) scanSecond(member int, r io.Reader, into *maskedSum) error {
 	for i, set := range g.sets {
 		if set.members.Has(member) {
@@ -131,8 +132,8 @@ func (s *maskedSum) setSum(i int) *secagg.Sum {
 	return s.sets[i]
 }
 
-// writeSets encodes the sums of the masked evaluations. For each fixed set that has contributed
-// any, it writes the set's index followed by its sum.
+// writeSets encodes the sums of the masked evaluations. It writes the index and the sum of each
+// fixed set, skipping sets that have sent no evaluations.
 func (s *maskedSum) writeSets(w io.Writer) (size int64, err error) {
 	var b []byte
 	for i, sum := range s.sets {
@@ -190,8 +191,8 @@ func (m *Masked) Evaluations(ctx context.Context, group int, s Sum) (whole []Set
 	return whole
 }
 
-// Withheld returns the members of a group's fixed sets whose evaluations are missing from the sum
-// s.
+// Withheld returns the nodes whose evaluations are missing from a group's sum s. It considers only
+// nodes that belong to a fixed set.
 func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	masked, ok := s.(*maskedSum)
 	if !ok || masked.group != group {
@@ -203,9 +204,9 @@ func (m *Masked) Withheld(group int, s Sum) (members secagg.Set) {
 	return members
 }
 
-// ReplaceEvaluations discards the evaluations in a group's sum, and replaces them with the total of
-// the given per-set sums. Any discarded evaluations come from nodes that run an older version of
-// choir. They must not be used, because they were not summed over a fixed set.
+// ReplaceEvaluations replaces the evaluations in a group's sum with the total over the given fixed
+// sets. Only nodes that run an older version of choir add evaluations directly to the group's sum.
+// Their evaluations must be discarded, because they were not summed over a fixed set.
 func ReplaceEvaluations(group *fedavg.Sum, whole []SetSum) {
 	clear(group.Evaluations)
 	clear(group.Evaluated)

@@ -36,8 +36,8 @@ func lock(path string, flock func(fd, how int) error) (unlock func(), err error)
 	return unlocker(f), nil
 }
 
-// LockDir is like Lock but locks the directory itself, without a lock file. It succeeds if the file
-// system does not support locks.
+// LockDir is like [Lock] but locks the directory itself, without a lock file. If the file system
+// does not support locks, LockDir takes no lock and returns no error.
 func LockDir(dir string) (unlock func(), err error) {
 	d, err := os.Open(dir)
 	if err != nil {

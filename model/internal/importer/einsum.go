@@ -140,8 +140,9 @@ func indicesOf(letters, in string) (places []int) {
 	return places
 }
 
-// stack returns a layer that outputs the einsum operand x, transposed and reshaped to one axis per
-// group. Each group is a string of einsum letters that lists the axes of x to merge.
+// stack returns a layer that transposes the einsum operand x and merges some of its axes. Each
+// string in `groups` produces one output axis. The string's letters name the axes of x that are
+// merged into that output axis.
 func (b *builder) stack(x einsumOperand, all axisLengths, groups ...string) (*layer, error) {
 	want := strings.Join(groups, "")
 	have := filterLetters(want, x.letters, false) + x.letters

@@ -69,17 +69,17 @@ func layerNorm(c *call) (value, error) {
 	return x.viewOn(nn.LayerSpec{Name: c.module(), Kind: "layernorm"}, gain, bias), nil
 }
 
-// scaled adds a scale layer that computes x·factor + shift. The factor and the shift are constants
-// whose shape broadcasts to the shape of x. The layer is frozen if x is the network's input
-// (possibly rearranged or scaled) or holds booleans.
+// scaled adds a layer that computes x·factor + shift. The factor and the shift are constants that
+// are broadcast to the shape of x. The layer is frozen if x holds booleans, or if x is just the
+// network's input, possibly rearranged or scaled.
 func (c *call) scaled(x value, shape []int, factor, shift []float32) (value, error) {
 	x, err := c.makeBijective(x)
 	if err != nil {
 		return value{}, err
 	}
-	// Work out which constant applies to each element of x, by broadcasting the constants' indices
-	// to the shape of x. The indices are built with viewOf so that they count towards the import's
-	// memory limit.
+	// Find out which factor and shift apply to each element of x. To do so, number the constants
+	// and broadcast these numbers to the shape of x. Using viewOf ensures that the numbers count
+	// towards the import's memory limit.
 	index, err := c.viewOf(x.layer, shape, noAxis)
 	if err == nil {
 		index, err = c.broadcast(index, x.shape)

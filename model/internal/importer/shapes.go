@@ -77,9 +77,8 @@ func (c *call) batchAxisIn(v value, list []int64) int {
 	return slices.Index(list, -1)
 }
 
-// shuffled adds a channel shuffle layer if v is an image whose channels have been shuffled. With
-// this layer, a later operator can select half of the shuffled channels without needing several
-// layers.
+// shuffled adds a channel shuffle layer if v is an image with shuffled channels. Without this
+// layer, a later operator would need several layers to select half of those channels.
 func (b *builder) shuffled(v value) (value, error) {
 	l := v.layer
 	if len(v.shape) != 4 || len(l.shape) != 3 || v.shape[1] != l.channels() ||

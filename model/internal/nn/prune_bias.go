@@ -2,8 +2,9 @@ package nn
 
 import "choir.example/model/kernel"
 
-// biased is implemented by layers that add a bias to each output before applying their activation.
-// The biases are the layer's last parameters, one for each index of the output's last axis.
+// biased is the interface of layers that add a bias to each output before applying their
+// activation. Such a layer has one bias for each index of the output's last axis. The biases come
+// last in its parameters.
 type biased interface {
 	// withoutActivation returns the layer without its activation.
 	withoutActivation() layer

@@ -9,11 +9,12 @@ import (
 // row by row.
 const minBatchRows = 4
 
-// Predict writes the outputs for each row of x to out. The results are bit-identical for any batch
-// size.
+// Predict computes the outputs for each row of x, and stores them in `out`. The results are
+// bit-identical for any batch size.
 //
-// A value that is not a valid bin, such as NaN, is treated as unknown. A split on an unknown value
-// averages both children, weighted by their fraction of the training rows.
+// An input that is not a valid bin number, such as NaN, is treated as unknown. If a tree splits on
+// an unknown input, the prediction is the average of both subtrees. Each subtree is weighted by its
+// fraction of the training rows.
 func (e *Ensemble) Predict(params, x, out []float32) {
 	m, width := e.model(params), len(e.Inputs)
 	var b *bitBatch
@@ -134,8 +135,7 @@ func (b *bitBatch) route(m *paramView, codes []float32) {
 }
 
 // level moves the batch's rows one level down a tree. It returns the bit set of the rows that go to
-// a right child. Its decoding of threshold splits duplicates paramView.decode, and the two must
-// agree.
+// a right child. It must decode threshold splits in the same way as paramView.decode.
 func (b *bitBatch) level(m *paramView, codes []float32) (all uint64) {
 	masks, reach := b.masks, &b.reach
 	for place, code := range codes {

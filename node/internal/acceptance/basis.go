@@ -10,14 +10,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Basis holds the training settings of a release that determine on which of a node's rows the
-// release may be evaluated.
+// Basis describes how a release was trained. A node uses it to select the rows on which it may
+// evaluate the release.
 type Basis struct {
 	// Train is the range of rows that the release was trained on.
 	Train      review.Window `json:"train,omitzero"`
 	Validation review.Window `json:"judge,omitzero"`
-	// Private is true if a differentially private job trained the release on this node's rows,
-	// including some of its validation rows.
+	// The `Private` field is true if the release comes from a differentially private job that
+	// trained on this node's rows. Such a job also trains on some validation rows.
 	Private bool `json:"private,omitempty"`
 	// Days is the number of recent days whose rows the private job read. 0 means no limit.
 	Days int `json:"days,omitempty"`
@@ -26,12 +26,12 @@ type Basis struct {
 	ReplacesPlain bool `json:"replaces_plain,omitempty"`
 
 	Personalise bool `json:"personalise,omitempty"` // whether the job enables personal models
-	// Release is the release's version. It is 0 if an older version of choir downloaded the
-	// release, because older versions did not save this information.
+	// Release is the version number of the release. It is 0 if the release was downloaded by an
+	// older choir binary, which did not save the number.
 	Release uint64 `json:"release,omitempty"`
 
-	// If set, this range of rows is used instead of both b.Train and b.Validation. Only
-	// ForPersonalModel sets it.
+	// The `since` field is an optional range of rows that overrides both the training range and the
+	// validation range. Only ForPersonalModel sets it.
 	since review.Window
 }
 
@@ -44,8 +44,8 @@ func BasisOf(r *choirv1.Release) (Basis, error) {
 }
 
 // ForPersonalModel returns a copy of b that selects the rows for training a personal model at the
-// given time. Unlike b, the copy includes validation rows on which a private job has trained. These
-// rows are still usable, because the job's noise prevented the release from memorising them.
+// given time. The copy does not exclude the validation rows that a private job has trained on. The
+// job's noise prevented the release from memorising those rows, so they are still usable.
 func (b Basis) ForPersonalModel(now time.Time) Basis {
 	b.Private = false
 	if b.Days > 0 {
@@ -54,9 +54,9 @@ func (b Basis) ForPersonalModel(now time.Time) Basis {
 	return b
 }
 
-// freshPeriod applies after a job has detected concept drift. Rows from before the detection are
-// then used for evaluation only for this long after their arrival. The period is long enough that a
-// node with weekly imports still has rows to use.
+// freshPeriod is the maximum age of an evaluation row that arrived before the job detected concept
+// drift. The age is measured from the row's arrival. The limit is high enough that a node with
+// weekly imports still has rows to use.
 const freshPeriod = 8 * 24 * time.Hour
 
 // FollowsDrift reports whether the job has detected concept drift and trained only on the rows
@@ -65,9 +65,9 @@ func (b Basis) FollowsDrift() bool { return !b.Train.All() }
 
 // apply restricts the reader to the rows on which the release may be evaluated.
 //
-// If the job has detected concept drift, the rows that arrived before the detection may all be
-// outdated. Such rows are skipped once they are older than freshPeriod. Otherwise a node that
-// receives no new rows would reject every valid release indefinitely.
+// If the job has detected concept drift, apply skips rows that arrived before the detection and are
+// older than freshPeriod. These rows may be outdated. A node that had only such rows would
+// otherwise reject every valid release.
 func (b Basis) apply(rows *examples.Reader) {
 	rows.SetWindows(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Validation))
 	rows.SetMinRows(store.Validation, minRows)
@@ -82,15 +82,16 @@ func (b Basis) apply(rows *examples.Reader) {
 func freshSince(rows *examples.Reader) time.Time { return rows.Snapshot().Now().Add(-freshPeriod) }
 
 // whyNotEvaluated explains to the node owner why too few validation rows remain to evaluate a
-// release. Rows are excluded if a private job has trained on them, or if they predate concept
-// drift. The result is "" if enough rows remain, or if the node had too few to begin with.
+// release. There are two possible causes: a private job has trained on the rows, or the rows
+// predate concept drift. The result is "" if enough rows remain, or if the node had too few even
+// before any were excluded.
 func (b Basis) whyNotEvaluated(rows *examples.Reader) string {
 	if !b.Private && !b.FollowsDrift() || rows.Snapshot().Count(store.Validation) < minRows {
 		return ""
 	}
 	switch n, err := rows.Count(store.Validation); {
-	// Either enough rows remain, or the table cannot be read. The node's status reports a damaged
-	// table separately, so neither case needs a message.
+	// No message is needed if enough rows remain. A read error is ignored too, because the node's
+	// status already reports damaged tables.
 	case err != nil || n >= minRows:
 		return ""
 	case b.Private:

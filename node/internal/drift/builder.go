@@ -44,8 +44,8 @@ type Builder struct {
 	values  []float64
 }
 
-// NewBuilder returns a Builder for a release's statistics. rows is the total number of training
-// rows. Call Wants once for each of them.
+// NewBuilder returns a Builder that uses a release's column statistics. `rows` is the total number
+// of training rows. Call [Builder.Wants] once for each training row.
 func NewBuilder(stats *schemas.Statistics, rows int) *Builder {
 	return &Builder{stats: stats, watched: Watched(stats.Schema()),
 		stride: rows/(blockRows*maxBlocks) + 1}
@@ -83,7 +83,7 @@ func (b *Builder) Reference() *Reference {
 }
 
 // fitRows computes a column's reference distribution and alert thresholds from the node's own
-// training rows. The column's values are every stride-th element of values.
+// training rows. The column's values are values[0], values[stride], values[2*stride] and so on.
 func (r *columnReference) fitRows(c *schemas.Column, values []float64, stride int) {
 	var present []float64
 	for i := 0; i < len(values); i += stride {
@@ -138,8 +138,8 @@ func (r *columnReference) groupCategories(counts []float64) {
 }
 
 // fitStatistics computes a column's reference distribution from the federation's statistics. `rows`
-// is the number of rows that the statistics cover. If they have no quantiles, only values more than
-// three standard deviations from the mean count as drifted.
+// is the number of rows that the statistics cover. If the statistics lack quantiles, a number
+// counts as drifted only if it is more than three standard deviations from the mean.
 func (r *columnReference) fitStatistics(c *schemas.Column, seen schemas.Seen, rows int64) {
 	r.threshold, r.missingThreshold = federationThreshold, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {

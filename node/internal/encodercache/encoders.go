@@ -38,8 +38,8 @@ type Deps struct {
 	// Reserve charges an encoder's working memory to the node's memory budget, or returns an error
 	// if it does not fit. Reserving 0 bytes frees the reservation. Reserve may be nil.
 	Reserve func(digest string, bytes int64) error
-	// Lanes is the maximum number of texts that are encoded concurrently for predictions. Encoding
-	// for other purposes may use the same number again. Values below 1 mean 1.
+	// Lanes is the maximum number of texts that are encoded concurrently for predictions. All other
+	// encoding has a separate limit of the same size. Values below 1 mean 1.
 	Lanes int
 	Now   func() time.Time
 	Log   *slog.Logger
@@ -55,8 +55,8 @@ type Cache struct {
 	mu      sync.Mutex // guards the fields below and the fields of each entry
 	wanted  map[Owner][]string
 	entries map[string]*entry // keyed by encoder digest
-	// changed is closed, and replaced by a new channel, to notify waiting goroutines when an
-	// encoder is added, is removed or fails to download.
+	// The `changed` channel wakes waiting goroutines when an encoder is added, is removed or fails
+	// to download. Each such event closes the channel and replaces it with a new one.
 	changed chan struct{}
 }
 

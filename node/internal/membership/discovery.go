@@ -31,8 +31,8 @@ type discovery struct {
 	token *seal.Token // the last token that the node owner supplied; empty if there is none
 }
 
-// openDiscovery loads the saved join token and returns a discovery. The caller must have called
-// id.OpenClock.
+// openDiscovery loads the saved join token and returns a new `discovery` object. The caller must
+// have called id.OpenClock.
 func openDiscovery(id *identity.Identity, deps Deps) (*discovery, error) {
 	token, err := identity.LoadToken(deps.Dir, deps.Box)
 	return &discovery{id: id, deps: deps, token: token}, err
@@ -70,9 +70,9 @@ type searchResult struct {
 	bytes              int  // approximate network traffic
 	clockMoved         bool
 	rosterErr, timeErr error
-	// mayBeRestored lists the addresses of coordinators that may have restored the federation from
-	// a backup. They are not in the node's roster, and they either report a restore or run a
-	// version that is too old to report one.
+	// mayBeRestored lists the addresses of coordinators that may have been restored from a backup.
+	// Such a coordinator is missing from the node's roster. In addition, it either says that it was
+	// restored, or is too old a version to say so.
 	mayBeRestored []string
 }
 
@@ -122,9 +122,9 @@ func (d *discovery) mayBeRestored(t reply) bool {
 // search is complete.
 func (d *discovery) verify(replies []reply, f *searchResult) (more []string, done bool) {
 	held, _ := d.id.Roster.Latest()
-	// The certificates in the node's roster were issued in the past, so use their issue times as a
-	// lower bound for the clock. These times can be trusted, because the node already trusts the
-	// same coordinators to sign the audit log.
+	// The current time cannot be earlier than the issue times of the certificates in the node's
+	// roster. Use these times as a lower bound for the clock. They can be trusted, because the node
+	// already trusts the roster's coordinators to sign the audit log.
 	for _, c := range held.Coordinators {
 		d.id.Clock.RaiseFloor(identity.Issued(c.Chain))
 	}
@@ -179,10 +179,9 @@ func (d *discovery) adoptRoster(
 	return d.id.Roster.Advance(next)
 }
 
-// answeredAtMajority reports whether roster r lists the coordinators that responded at more than
-// half of the node's enrolment addresses. A node uses this check before it accepts its first
-// roster. Without it, a single coordinator could give the node a roster that lists only that
-// coordinator.
+// answeredAtMajority reports whether a majority of the node's enrolment addresses answered with a
+// coordinator that is listed in roster r. A node checks this before it accepts its first roster.
+// Otherwise a single coordinator could give the node a roster that lists only that coordinator.
 func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	names := map[string]bool{}
 	for _, t := range replies {
@@ -248,8 +247,8 @@ func (d *discovery) query(
 	return t
 }
 
-// verifyHandshake verifies the certificates of a TLS handshake. It checks them as of the time when
-// they were issued, because the node's own clock may be wrong. A node that is not enrolled yet
+// verifyHandshake verifies the certificates of a TLS handshake. The node's clock may be wrong, so
+// it uses the certificates' issue time instead of the current time. A node that is not enrolled yet
 // trusts the root certificate whose fingerprint is in its join token.
 func (d *discovery) verifyHandshake(cs tls.ConnectionState) (reply, error) {
 	t := reply{peerCerts: cs.PeerCertificates}

@@ -224,10 +224,11 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	return nil
 }
 
-// pinned returns the TLS configuration for enrolment. It trusts the root certificate that the join
-// token names, and that certificate's successors. The handshake stores the federation's current
-// root certificate in `present`. If the node was enrolled before, the current root must also be the
-// node's saved root or one of its successors.
+// pinned returns the TLS configuration for enrolment. The configuration trusts the root certificate
+// that the join token names, and any certificate that has replaced it. If the node was enrolled
+// before, the server must also pass the same check against the node's saved root certificate.
+//
+// The handshake stores the federation's current root certificate in the `present` argument.
 func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Config {
 	config := seal.PinnedTLS(e.token.Root, e.deps.Now, "h2",
 		func(l seal.Lineage) { present.Store(l.Present()) })

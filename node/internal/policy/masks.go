@@ -62,15 +62,18 @@ func (p Rules) AllowsUpdates(job mechanism.Masks) error {
 }
 
 // AllowsSchema returns an error if the job's schema is narrower than the table's, meaning that it
-// has smaller ranges or fewer categories. A narrower schema is allowed if the node owner has set it
-// on the table or has imported rows with it. The check applies only to a node with pinned peers.
+// has smaller ranges or fewer categories. The check applies only to a node with pinned peers.
 //
-// The reason is that an update's weight is public, and is based on the number of rows that fit the
-// job's schema. A coordinator that could choose ranges and categories freely could therefore find
-// out how many rows fall within them.
+// An update's weight is public, and is based on the number of rows that fit the job's schema.
+// Without this check, a coordinator could choose any range or category and find out how many rows
+// fall within it.
 //
-// The comparison ignores ranges and categories that the table has added automatically to fit new
-// rows. Otherwise the node would drop out of its jobs whenever that happened.
+// There are two exceptions:
+//
+//   - A narrower schema is allowed if the node owner has set it on the table or has imported rows
+//     with it.
+//   - The comparison ignores ranges and categories that the table has added automatically to fit
+//     new rows. Otherwise each such addition would exclude the node from its jobs.
 func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 	if own := table.Schema(); !p.pinned() || !own.Grow && !isNarrower(job, own) || table.Declares(job) {
 		return nil
@@ -105,7 +108,7 @@ func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Deman
 		m = mechanism.MasksOf(job)
 	}
 	d.HideAmong, d.Colluders = m.HideAmong, m.Colluders
-	// Require a sum of at least 1/MaxShare nodes. With fewer nodes, this node's fraction of the sum
+	// Require at least 1/MaxShare nodes in each sum. With fewer nodes, this node's share of the sum
 	// would exceed MaxShare even if all weights were equal.
 	if p.MaxShare > 0 {
 		d.HideAmong = max(d.HideAmong, min(int(math.Ceil(1/p.MaxShare)), secagg.MaxGroup-d.Colluders))
@@ -134,8 +137,8 @@ func (p Rules) AdmitMasks(job fedavg.Privacy, key ed25519.PublicKey) error {
 }
 
 // checkPeerCount returns an error if the node has so few pinned peers that no secure aggregation
-// group could satisfy its policy. Adding unpinned nodes to a group does not help. Each one is
-// treated as a colluder, so the group then needs one more member.
+// group could satisfy its policy. Unpinned nodes cannot make up for missing peers, because the node
+// treats every unpinned node as a colluder.
 func checkPeerCount(d secagg.Demand) error {
 	if need := d.HideAmong + d.Colluders - 1; d.Peers != nil && len(d.Peers) < need {
 		return Forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers lists "+
@@ -157,8 +160,8 @@ type MaskPolicy struct {
 	Trouble string `json:"trouble,omitempty"`
 }
 
-// MaskPolicy returns the secure aggregation requirements for the node's status. It returns nil if
-// the policy allows unmasked updates.
+// MaskPolicy returns the policy's secure aggregation requirements, for display in the node's
+// status. It returns nil if the policy allows unmasked updates.
 func (p Rules) MaskPolicy(key ed25519.PublicKey) *MaskPolicy {
 	if !p.Masks().On {
 		return nil

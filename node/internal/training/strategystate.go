@@ -87,9 +87,9 @@ func attemptFile(k *choirv1.RoundKey) string {
 // privatePrefix is the prefix of a private job's saved state.
 const privatePrefix = "private "
 
-// runPrefix starts the label that ties saved strategy state to one run of a recurring job. The node
-// must not reuse state from another run, because the coordinators reset their own strategy state
-// for each planned run. See statePrefixOf for the label's position in the file.
+// runPrefix starts the label that records which run of a recurring job saved the strategy state
+// (see statePrefixOf). The node must not reuse state from another run, because the coordinators
+// reset their own strategy state for each planned run.
 const runPrefix = "run "
 
 // statePrefixOf returns the prefix of a job's saved state.
@@ -142,7 +142,8 @@ func (c *StrategyState) BeginTask() {
 }
 
 // DropAll destroys the jobs' strategy state before rows are erased. Strategies then start from
-// zero. A task saves no state if it starts before the returned function (resume) is called.
+// zero. Call the returned function (resume) after the erasure. Tasks that start before that call
+// save no state.
 //
 // DropAll keeps:
 //

@@ -48,7 +48,7 @@ func (w *Trainer) encodeTexts(
 	case errors.Is(err, embedding.ErrBacklogTooLong):
 		return backlogError(s.spec, embedding.Remaining(table, s.Schema))
 	// The text vectors could not be saved. A node with protected rows must not decline the task for
-	// that reason. It continues the round, and encodes those texts as it reads them.
+	// that reason. Continue the round, and encode the unsaved texts when they are read.
 	case errors.Is(err, embedding.ErrNotSaved) && hidden:
 		return nil
 	default:
@@ -81,10 +81,10 @@ func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
 	return nil
 }
 
-// minOwners applies to jobs that use a text encoder without differential privacy. An update of such
-// a job must combine the text vectors of at least this many row owners. A sum over fewer would be
-// close to the vector of a single text, which reveals that text. Each row without an owner counts
-// as a separate owner.
+// minOwners is the minimum number of row owners whose texts an update must combine. It applies to
+// jobs that use a text encoder without differential privacy. With fewer owners, the update would be
+// close to the vector of a single text, and would reveal that text. Each row without an owner
+// counts as a separate owner.
 const minOwners = 10
 
 func tooFewOwners(job *Spec, n int) error {
@@ -94,9 +94,9 @@ func tooFewOwners(job *Spec, n int) error {
 		job.Name, minOwners, n), reasons.TooFewOwners, minOwners)
 }
 
-// withHashedRowsHint adds a hint to an error about too few rows. A job with a text encoder skips
-// rows that store only hashes of their text, so the hint is added if the table has such rows. If
-// the rows are protected, the hint is shown only to the node owner.
+// withHashedRowsHint extends an error about too few rows with a possible cause: a job with a text
+// encoder skips rows that store only hashes of their text. The hint is added only if the table has
+// such rows. If the node's rows are protected, only the node owner sees the hint.
 func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew error) error {
 	why, refused := errors.AsType[*refusal.Error](tooFew)
 	if !refused || !vectors.NeedsEncoder(schema) {

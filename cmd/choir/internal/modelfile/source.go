@@ -26,9 +26,9 @@ type Source struct {
 	Encoders *encoderloader.Files // receives the model's encoders; must not be nil
 }
 
-// Load reads a model and its schema. It also reads the validation rows if s.Validation is set;
-// these contain texts, not embeddings. Load rejects the model if it does not reproduce the
-// predictions given with --answers. It warns if the model is no better than guessing.
+// Load reads a model and its schema. If s.Validation is set, it also returns the validation rows,
+// with their texts not yet encoded. Load rejects a model that does not reproduce the predictions
+// given with --answers. It warns if the model is no better than guessing.
 func (s Source) Load(
 	ctx context.Context, t *cli.Terminal, path string,
 ) (m *model.Model, _ []schemas.Row, err error) {
@@ -51,12 +51,13 @@ func (s Source) Load(
 	return m, rows.rows, s.check(ctx, t, m, rows)
 }
 
-// check compares a model's predictions with the original model's, and with a chance baseline.
+// check verifies that an imported model predicts the same as the original model. It also warns if
+// the model is no better than guessing.
 func (s Source) check(
 	ctx context.Context, t *cli.Terminal, m *model.Model, rows table,
 ) (err error) {
-	// encodedForChance is the number of rows to sample if the rows are needed only to check that
-	// the model beats guessing. Running a text encoder on all rows would be slow.
+	// Running a text encoder on all rows would be slow. A sample of this many rows is enough to
+	// check that the model beats guessing.
 	const encodedForChance = 200
 	if vectors.NeedsEncoder(m.Schema) && s.Answers == "" {
 		rows.rows = parity.Sample(rows.rows, encodedForChance)

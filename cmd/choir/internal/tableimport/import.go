@@ -42,8 +42,8 @@ type Command struct {
 	AllowOverlap bool `help:"For a table without a key: import the file even if it repeats earlier rows. A node with a privacy policy otherwise rejects such a file."`
 	DryRun       bool `help:"Show what the import would do, or why it would be rejected, without changing anything."`
 
-	// RefuseOverlap rejects a file that repeats rows of earlier imports, even if the node has no
-	// privacy policy.
+	// RefuseOverlap makes the import reject a file that repeats rows of earlier imports. This
+	// applies even if the node has no privacy policy.
 	RefuseOverlap bool `kong:"-"`
 
 	Filter *readers.Filter `kong:"-"` // selects the rows to import; nil imports all rows
@@ -98,9 +98,9 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	return c.chooseShop(t)
 }
 
-// chooseShop selects the one shop that receives the file. It takes the defaults for --sheet,
-// --skip-bad and --format from that shop's entry in shops.yaml, because a table does not remember
-// these three options. It does not copy the as_is option, which skips data validation and is meant
+// chooseShop selects the one shop that receives the file. A table does not remember the options
+// --sheet, --skip-bad and --format, so their defaults are taken from the shop's entry in
+// shops.yaml. The entry's `as_is` option is not used, because it skips data validation and is meant
 // for one particular file.
 func (c *Command) chooseShop(t *cli.Terminal) error {
 	if err := c.ChooseNodeFor(t, c.File); err != nil {

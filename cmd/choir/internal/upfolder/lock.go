@@ -31,8 +31,8 @@ const (
 	// lockTimeout is how long Lock keeps trying to acquire a lock. Retries are needed because other
 	// commands test whether choir up is running by briefly acquiring the same lock.
 	lockTimeout = time.Second
-	// startGrace is how long Await allows for a choir up that was just started in the background to
-	// acquire its locks.
+	// startGrace is how long [Folder.Await] waits for `choir up` to acquire its locks. The wait is
+	// needed if `choir up` has only just been started in the background.
 	startGrace = 3 * time.Second
 )
 
@@ -81,14 +81,16 @@ func (f Folder) isLocked(name string) bool {
 }
 
 // Await waits until `choir up` has finished starting in the directory. It returns an error if the
-// federation is not running. Await also succeeds if runsSeparately returns true, meaning that the
-// node or coordinator that the caller needs is running without `choir up`.
+// federation is not running.
+//
+// The node or coordinator that the caller needs may also be running without `choir up`. The
+// runsSeparately callback reports this case, in which Await succeeds.
 func (f Folder) Await(ctx context.Context, stderr io.Writer, runsSeparately func() bool) error {
 	printed := false
 	for grace := startGrace; grace > 0; grace -= pollInterval {
-		// choir up acquires startingLock before runningLock, so test them in the opposite order.
-		// Otherwise a choir up that starts between the two tests would appear to have finished
-		// starting.
+		// `choir up` acquires startingLock before runningLock, so test the locks in the opposite
+		// order. Otherwise, if `choir up` acquired both locks between the two tests, it would
+		// appear to have finished starting.
 		running := f.isLocked(runningLock)
 		switch {
 		case f.isLocked(startingLock):

@@ -14,8 +14,8 @@ func AnyPublished(variants []Variant) bool {
 	return slices.ContainsFunc(variants, func(v Variant) bool { return v.Published })
 }
 
-// WithheldHint returns advice on how to get the job's next release published. It is for releases
-// whose variants were all withheld because no AUC could be measured on the available examples.
+// WithheldHint returns advice for a release of which no variant was published because its AUC could
+// not be measured. The advice says how to get the job's next release published.
 func WithheldHint(job string, variants []Variant) string {
 	retryHint := fmt.Sprintf("choir data import --part validation FILE, then choir job continue %s "+
 		"--rounds 1", job)

@@ -23,7 +23,7 @@ type Header struct {
 	Contact   bool // holds contact or identity details: phone, date of birth
 	Reference bool // identifies an order, a payment or a visit
 	Item      bool // identifies a product
-	Code      bool // identifies a class or some other entity, as in "store" or "TrafficType"
+	Code      bool // identifies a category or another entity: store, TrafficType
 	Cycle     bool // holds a cyclic time component, such as the hour
 	Measure   bool // holds a count or a measurement
 	Time      bool // holds a date or time

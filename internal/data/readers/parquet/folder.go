@@ -45,7 +45,7 @@ type Folder struct {
 	seen      []fs.FileInfo // the file info of each Parquet file when the directory was listed
 	ends      []int64       // the end offset of each part in the virtual file
 	tail      []byte
-	otherFile string // the first non-Parquet file, which might contain rows
+	otherFile string // first file that is not in Parquet format but might contain rows
 	done      bool   // true if the directory has a _SUCCESS file, which marks a finished export
 	empty     string // name of the first Parquet file of zero length
 
@@ -174,8 +174,9 @@ func checkLog(dir string) error {
 		"library for that format, and export the rows as plain Parquet", filepath.Base(dir), kind)
 }
 
-// checkAbove applies checkLog to the parent directories of dir, if dir is a partition (name=value)
-// or Iceberg's "data" directory.
+// checkAbove rejects a directory that lies inside a Delta, Iceberg or similar table (see checkLog).
+// It checks parent directories only if dir is a partition ("name=value") or is named "data", as in
+// Iceberg.
 func checkAbove(dir string) error {
 	dir, err := filepath.Abs(dir)
 	for err == nil && (strings.Contains(filepath.Base(dir), "=") || filepath.Base(dir) == "data") {
@@ -229,8 +230,8 @@ func (f *Folder) readPart(i int, b []byte, at int64) (n int, err error) {
 		return n, nil
 	}
 	// This read reached the end of the file or failed. Check that the file has not changed since
-	// the directory was listed. The end of a file is read either before or after the rest of it, so
-	// this check runs when reading starts or when it ends.
+	// the directory was listed. Callers read the end of a file either first or last, so this check
+	// runs at the start or at the end of reading.
 	now, gone := f.file.Stat()
 	if gone != nil || now.Size() != f.seen[i].Size() || !now.ModTime().Equal(f.seen[i].ModTime()) ||
 		errors.Is(err, io.EOF) {

@@ -86,11 +86,12 @@ func (a *jsonArray) end(name string) (line int, object []byte, err error) {
 }
 
 // lineCounter is a reader that records the offsets of line endings, so that a byte offset can be
-// converted to a line number although the decoder reads ahead.
+// converted to a line number. Simply counting lines would not work, because the JSON decoder reads
+// ahead.
 type lineCounter struct {
 	r    io.Reader
 	read int64
-	// offsets of the line endings that come after the offset last passed to lineCounter.at
+	// byte offsets of the line endings that are not yet included in the `lines` count
 	ends  []int64
 	lines int // number of line endings before the most recently queried offset
 }

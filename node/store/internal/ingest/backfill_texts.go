@@ -15,10 +15,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// A text column can store either hashes or raw text. Rows that were stored before the column
-// switched to raw text contain only hashes, which a text encoder cannot read. Importing those rows
-// again fills in (backfills) the text. In a table with a key, the upsert does this when it replaces
-// the rows.
+// A text column can store either hashes or raw text. If a column switches to raw text, its older
+// rows still contain only hashes, which a text encoder cannot read. Importing those rows again
+// fills in (backfills) the text. In a table with a key column, this happens anyway, because the
+// imported rows replace the stored ones.
 
 // hashedTextsValue is the name under which a table stores a list of text columns. These columns
 // switched from storing hashes to storing raw text when the table already had rows, so older rows
@@ -57,9 +57,8 @@ func hashedColumnsOf(
 	return all
 }
 
-// noteHashedColumns is called when the schema changes. It stores the names of the text columns that
-// switch from hashes to raw text in the new schema (next), because the existing rows have only
-// hashes in those columns.
+// noteHashedColumns records which text columns switch from hashes to raw text when the table gets a
+// new schema (next). The existing rows have only hashes in those columns.
 func noteHashedColumns(tx *table.Tx, next *schemas.Schema) error {
 	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(hashedTextsValue)
@@ -148,8 +147,9 @@ func (im *Importer) HashedRows() (n int, columns []string) {
 	return n, columns
 }
 
-// mayGainTexts reports whether importing the file of import r a second time could fill in raw text.
-// This is possible if some rows of r have only hashes in a column that now stores raw text.
+// mayGainTexts reports whether importing a file again could add raw text to the rows of its earlier
+// import (r). This is possible if some of those rows have only hashes in a column that now stores
+// raw text.
 func (im *Importer) mayGainTexts(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -158,14 +158,15 @@ func (im *Importer) mayGainTexts(r *engine.Import) bool {
 }
 
 // backfillTexts fills in the raw text of stored rows that have only hashes. It copies each text
-// from the matching row of the file, which has the same hashes and the same values in the other
-// columns. The stored rows keep their import, split and arrival time. backfillTexts adds the file's
-// matched rows to the set `paired`, and returns their number.
+// from the matching row of the file. Two rows match if they have the same hashes and agree in all
+// other columns. The stored rows keep their import, split and arrival time. backfillTexts adds the
+// file's matched rows to the set `paired`, and returns their number.
 //
-// If the same file was imported before, `old` is that import, and only its rows are compared.
-// Otherwise an import's rows are filled in only if there is strong evidence that the file contains
-// the same rows. This caution is needed because a new row would be lost if it were mistaken for a
-// stored row.
+// A new row would be lost if it were mistaken for a stored row, so matching is cautious:
+//
+//   - If the same file was imported before, only the rows of that import (`old`) are compared.
+//   - Otherwise, an earlier import is backfilled only if there is strong evidence that the file
+//     repeats its rows.
 func (f *fileWriter) backfillTexts(
 	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
 ) (int, error) {

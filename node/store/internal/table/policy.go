@@ -32,9 +32,9 @@ type Policy struct {
 	keep       atomic.Pointer[Keep]
 	expiry     atomic.Pointer[ExpiryState]
 
-	// suspended holds the row owners whose rows are hidden but not destroyed. It reuses the
-	// tombstone type: each owner is listed as if their erasure had been ordered but not finished.
-	// The list is never saved to disk.
+	// The `suspended` field lists the row owners whose rows are hidden but not destroyed. Each
+	// owner is represented by the tombstone of an unfinished erasure. The list is never saved to
+	// disk.
 	suspended atomic.Pointer[forget.Tombstones]
 	// keepSuspended is true if rows that were hidden by an earlier suspension must stay hidden,
 	// even if their owner is no longer in p.suspended. See Policy.Suspend.
@@ -126,8 +126,8 @@ func (p *Policy) OrderErasure(who forget.Person, latest int64) error {
 // before the machine has set its clock would later look old.
 func (p *Policy) Now() time.Time { return p.Arrival(p.keep.Load().Now()) }
 
-// Arrival returns the given time or the latest time that the node trusts (see forget.Clock),
-// whichever is later.
+// Arrival returns the arrival time to record for a row that arrives at the given time. The result
+// is never earlier than the latest time that the node trusts (see forget.Clock).
 func (p *Policy) Arrival(now time.Time) time.Time {
 	if confirmed := p.expiry.Load().Clock.Confirmed; now.Unix() < confirmed {
 		return time.Unix(confirmed, 0)

@@ -25,8 +25,8 @@ unless you add --earlier.
 Example: choir data lift --owner u247`
 }
 
-// Run lifts the tombstone of an erased customer, so that rows that it blocked can be imported
-// again.
+// Run lifts the tombstone of an erased customer, so that the customer's blocked rows can be
+// imported again.
 func (c *liftCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	var tombstone *store.Tombstone
 	name, err := c.WithEraser(ctx, t, "lifting the tombstone", func(h localnode.Eraser) (err error) {

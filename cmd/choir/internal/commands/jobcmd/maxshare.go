@@ -7,15 +7,15 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// maxShareView describes the node that can contribute the largest fraction of a masked sum in the
-// rounds that are shown. Secure aggregation hides little about a node that dominates the sum.
+// maxShareView identifies the node with the largest possible share of a masked sum, over all
+// displayed rounds. If one node dominates a sum, secure aggregation hides little about that node.
 type maxShareView struct {
 	Node  string  `json:"node"`
 	Share float64 `json:"share"`
 	Round uint64  `json:"round"` // the last round in which the node had this share
-	// Unknown is true if the node's share of the masked sum cannot be determined. This happens when
-	// the node's row count reaches the weight_cap setting, and the sum is one that weight_cap does
-	// not limit, such as a sum of evaluations. The Share field is then 1.
+	// The `Unknown` flag is true if the node's share of the masked sum cannot be determined. Share
+	// is then 1. This happens if the node has at least weight_cap rows and that setting does not
+	// limit the sum, as in a sum of evaluations.
 	Unknown bool `json:"unknown,omitempty"`
 	// Left is true if the node dropped out of the round, so that the sum does not include its
 	// update.
