@@ -13,26 +13,25 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// This file reports which protocol versions the nodes support. Clients need this information before
-// they submit a job, because a job's default settings depend on those versions as well as on the
-// schema.
+// This file reports which protocol versions the nodes support. Clients need to know this before
+// they submit a job, because a job's default settings depend on those versions.
 
 // maxOlderNodeNames is the maximum number of outdated nodes that a status lists by name.
 const maxOlderNodeNames = 3
 
 // addOlderNodes adds a list of outdated nodes to a status reply. A node is outdated if its protocol
-// version is lower than the given one (`than`), which defaults to protocol.Current if it is 0.
+// version is below `than`. If `than` is 0, protocol.Current is used.
 //
-// The reply also gives the federation's protocol version. Just after an upgrade, all coordinators
-// may support the newest version without having switched to it yet. addOlderNodes then waits
-// briefly for the switch.
+// It also adds the federation's protocol version. Just after an upgrade, all coordinators may
+// support the newest version but still use the old one. In that case, addOlderNodes waits briefly
+// for them to switch.
 func (c *Coordinator) addOlderNodes(ctx context.Context, than uint32, out *choirv1.StatusReply) {
 	if !slices.ContainsFunc(out.Replicas,
 		func(r *choirv1.ReplicaStatus) bool { return r.Protocol < protocol.Current }) {
 		within, cancel := context.WithTimeout(ctx, 2*maxNegotiationInterval)
 		defer cancel()
-		// A timeout is not an error here. The status then reports the protocol version that is
-		// still in use.
+		// Ignore a timeout. If the coordinators have not switched to the new protocol version in
+		// time, the status reports the old one.
 		_, _ = c.replica.Wait(within, func(s *state.State) bool { return s.Speaks() >= protocol.Current })
 	}
 	s := c.replica.State()
@@ -50,9 +49,10 @@ func (c *Coordinator) olderNodes(
 	for _, name := range s.NodeNames() {
 		n, one := s.Nodes[name], all[name]
 		older := protocol.Of(one.Protocol) < than
-		// No poll from this node is on record, so its version is uncertain. It is either new or has
-		// been offline since the coordinators were upgraded. Assume that it is outdated if it has
-		// trained before, or if its status was loaded from disk after a restart.
+		// No poll from this node is on record, so its protocol version is uncertain. The node is
+		// either new, or has been offline since the coordinators were upgraded. Assume that it is
+		// outdated if it has trained before, or if the coordinator reloaded the node's status from
+		// disk after a restart.
 		if one.Expires == 0 {
 			older = n.Spent > 0 || one.Restored
 		}

@@ -42,8 +42,9 @@ func (c operatorsService) ControlJob(
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 	}
 	if req.Action == state.ActionContinue {
-		// Reject the request if the job could not start a run now. If WhyCannotRun itself fails,
-		// let the run start anyway. The run then fails too, and the job's status shows the cause.
+		// Reject the request if the job is currently unable to start a run. If WhyCannotRun returns
+		// an error, accept the request. The run will then fail, and the job's status will show the
+		// cause.
 		why, _ := c.rounds.WhyCannotRun(ctx, before, was)
 		if why != "" {
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s cannot start a run: %s",
@@ -55,9 +56,9 @@ func (c operatorsService) ControlJob(
 		ForProtection: req.ForProtection && protocol.SwitchToMasking.In(before.Speaks()),
 	}}}
 	c.rounds.Measure(ctx, cmd)
-	// proposer.Commit retries the command if the leader's response is lost. If the first try had
-	// succeeded, the retry is rejected because the job is already running. `goesOn` detects this
-	// case, so that it is reported as success.
+	// proposer.Commit retries the command if the leader's response is lost. If the first try
+	// restarted the job, the retry is rejected because the job is already running. The `goesOn`
+	// callback lets Commit recognise this case as a success.
 	goesOn := func(s *state.State) bool {
 		return req.Action == state.ActionContinue && was.Ended() && !s.Jobs[req.Name].Ended()
 	}

@@ -33,9 +33,9 @@ func (c maskingService) Exchange(
 		return nil, err
 	}
 	e := &exchange{Coordinator: c.Coordinator, node: caller(ctx).Name, req: req}
-	// Treat the node as online for the duration of this call, unless the call prepares the next
-	// round in advance (req.Ahead). Such a call stays open between rounds, so it does not show that
-	// the node can accept a task.
+	// Treat the node as online while this call lasts. The exception is a call that prepares the
+	// next round in advance (req.Ahead). Such a call stays open between rounds, so it is no
+	// evidence that the node can accept a task.
 	if !req.Ahead {
 		defer c.presence.BeginExchange(e.node)()
 	}
@@ -78,8 +78,9 @@ type exchange struct {
 	*Coordinator
 	node string
 	req  *choirv1.ExchangeRequest
-	// `delivered` is nil until the node's message has reached the leader. The channel is closed
-	// when that leader loses leadership. The message must then be sent to the new leader.
+	// `delivered` is nil until the node's message has reached the leader. After that, it is a
+	// channel that is closed when the leader loses leadership. The message must then be sent to the
+	// new leader.
 	delivered <-chan struct{}
 }
 

@@ -5,7 +5,7 @@ package fedavg
 // the median of the vectors' norms. A Byzantine node keeps some influence, but no more than an
 // honest node. Weights are ignored.
 type NormBound struct {
-	F    int     // number of Byzantine nodes to tolerate, fewer than half; 0 if unspecified
+	F    int     // number of Byzantine nodes to tolerate (under half of the nodes); 0 if unspecified
 	Norm float64 // maximum norm, in grid units; 0 selects the median norm
 }
 

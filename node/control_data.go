@@ -48,8 +48,8 @@ type Order struct {
 	// request body. Only a dry run uses it, to check the file against that schema.
 	Schema int64 `json:"schema,omitempty"`
 
-	// Overlap selects what happens if a file without keys duplicates rows of an earlier import. If
-	// it is empty, the node's policy decides.
+	// Overlap selects what happens if the file repeats rows of an earlier import and has no key
+	// column. If Overlap is empty, the node's policy decides.
 	Overlap store.Overlap `json:"overlap,omitempty"`
 	// Unrelated is true if the file is not in the format of the table's usual files. The import
 	// then neither uses nor changes the format options that the table has saved.
@@ -189,10 +189,11 @@ func (n *Node) handleRepair(r *http.Request) (any, error) {
 	return all, err
 }
 
-// decodeOrder decodes the first line of the request body as JSON, and stores the result in its
-// second argument. It returns a reader for the rest of the body, which is the uploaded file.
-// Callers must call the returned `drain` function even if they reject the file, because the client
-// does not read the reply until it has sent everything.
+// decodeOrder decodes the first line of the request body as JSON into `what`. It returns a reader
+// for the rest of the body, which is the uploaded file.
+//
+// The client does not read the reply until it has sent the whole file. Callers must therefore call
+// the returned `drain` function, even if they reject the file.
 func decodeOrder(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
 	file = bufio.NewReaderSize(r.Body, 64<<10)
 	line, err := file.ReadSlice('\n')

@@ -7,8 +7,8 @@ import (
 )
 
 // SavedSchemas returns the schemas of the releases that a stopped node will serve when it starts.
-// It reads the releases from the node's directory. Use it to supply Tables.SetServed with schemas
-// while the node is not running.
+// It reads the releases from the node's directory. While the node is stopped, use it as the source
+// of schemas for Tables.SetServed.
 func SavedSchemas(cfg Config) []*schemas.Schema {
 	if cfg.HTTP == "" && !cfg.InProcess {
 		return nil

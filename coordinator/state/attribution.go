@@ -43,9 +43,10 @@ func (t *transition) applyAs(c *choirv1.Command) error {
 	return t.by.refusal
 }
 
-// attribute is called before each record r is appended to the audit log. If r is the first record
-// of a person's command, attribute first appends a record that names the person. If r describes an
-// action that needs a person but the command names none, attribute makes the command fail.
+// attribute ensures that the audit log names the person who issued a command. It is called before
+// each record r is appended. If r is the command's first record, attribute inserts a record with
+// the person's name before it. If r requires a named person and the command has none, attribute
+// makes the command fail.
 func (t *transition) attribute(r audit.Record) {
 	by := &t.by
 	switch r.(type) {

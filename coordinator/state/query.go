@@ -56,8 +56,8 @@ func (t *transition) checkQuery(c *choirv1.SubmitJob) error {
 	return nil
 }
 
-// checkQuerySpec rejects a query with settings other than those that select its nodes and set its
-// time limits.
+// checkQuerySpec rejects a query that has no schema or has training settings. Settings that select
+// nodes or limit the query's duration are allowed.
 func checkQuerySpec(s *choirv1.JobSpec) error {
 	allowed := &choirv1.JobSpec{Name: s.Name, Model: s.Name, Query: s.Query, Purpose: s.Purpose,
 		Schema: s.Schema, SchemaBlob: s.SchemaBlob,

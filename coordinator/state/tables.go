@@ -13,9 +13,9 @@ import (
 )
 
 // Two jobs on the same table read the same rows. Subtracting one job's sums from the other's could
-// therefore expose individual nodes. To prevent this, the state records two things for each table
-// from protocol version 5 on: the nodes that have sent unmasked reports, and the fixed sets that
-// have been summed. This information is kept even after the jobs are deleted.
+// therefore expose individual nodes. To prevent this, the state records for each table which nodes
+// have sent unmasked reports, and which fixed sets have been summed. These records exist since
+// protocol version 5, and are kept even after the jobs are deleted.
 
 // TableReports records what the coordinators have seen of one table, across all jobs: which nodes
 // sent unmasked values, and which fixed sets of nodes were summed. It is immutable once it is part
@@ -39,9 +39,10 @@ func tableKey(s audit.Scope) string {
 	return cmp.Or(s.Table, "model "+s.Model)
 }
 
-// PlainReporters returns the nodes that have sent values about a job's table without secure
-// aggregation or noise, in any job. Rows can move to a successor node, so the result also includes
-// every node that holds or once held the same rows. j may be nil.
+// PlainReporters returns the nodes that have sent unprotected values about the table of job j, in
+// any job. Unprotected means without secure aggregation or noise. A node's rows can move to a node
+// that replaces it, so the result also includes those nodes' predecessors and successors. j may be
+// nil.
 func (s *State) PlainReporters(j *Job) map[string]bool {
 	if j == nil {
 		return nil
@@ -174,7 +175,7 @@ func (j *Job) withoutSet(nodes []string) []string {
 // their terms, and the fixed sets of deleted jobs are not recovered.
 func (t *transition) indexTables() {
 	terms, pending := map[string]*audit.JobTerms{}, map[string]*audit.JobTerms{}
-	// For each table, plain holds the nodes that have sent values without secure aggregation or
+	// `plain` maps each table to the nodes that have sent values without secure aggregation or
 	// noise.
 	plain := map[string]map[string]bool{}
 	for i := range t.Log.Size() {

@@ -10,10 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recall must cover every file with the recalled weights, even if the file has another model
-// name. Apply cannot read files, so each command that introduces a model file also carries a digest
-// of the weights in it. The audit log records all of these digests. The state keeps only the
-// digests that recalls need, so that it does not grow with every round.
+// A recall order must cover every file that contains the recalled weights, even under another model
+// name. Apply cannot read files to compare their weights. Each command that introduces a model file
+// therefore carries a digest of the file's weights. The audit log records all of these digests. The
+// state keeps only those that recall orders need, so that the state does not grow with every round.
 
 // WeightsOf returns the digest of the weights in a release's model file or a job's initial model.
 // It returns zero if the digest is unknown.

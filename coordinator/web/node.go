@@ -91,8 +91,9 @@ func nodeModels(
 		if metric := metricOf(all); metric.GetKey() == own.Metric {
 			title = metric.GetTitle()
 		} else {
-			// The node measures a different metric than the federation, for example because it
-			// serves an older release. The two are not comparable, so omit the federation's line.
+			// The node reports a different metric from the rest of the federation, for example
+			// because it serves an older release. The metrics are not comparable, so leave the "all
+			// nodes" line out of the chart.
 			all = nil
 		}
 		row, line := nodeModel{ModelCondition: own}, nodeLine(own, now.UnixMilli())

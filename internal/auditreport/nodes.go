@@ -24,8 +24,8 @@ type Node struct {
 	// has opted in.
 	Queries int `json:"query_answers"`
 
-	// Privacy loss is tracked separately for each day on which rows arrived. Base is the epsilon of
-	// every day that is not listed in Periods.
+	// Privacy loss (epsilon) is tracked separately for each day on which rows arrived. Periods
+	// gives the epsilon of specific days. Base is the epsilon of all other days.
 	Base    float64            `json:"epsilon_of_new_rows"`
 	Periods []oversight.Period `json:"periods"`
 	// Units lists what the node's private jobs protect (their privacy units), such as a row.
@@ -49,8 +49,8 @@ func (r *builder) readMembership(record audit.Record) {
 		successor, from := r.node(x.Node), r.node(x.From)
 		from.departed = from.departed || x.Basis == audit.BasisFinal
 		successor.Queries += from.Queries
-		// The successor has restored the other node's rows. Jobs that read those rows without
-		// differential privacy are therefore listed for the successor too.
+		// The successor now holds the old node's rows. It therefore inherits the old node's list of
+		// jobs that read those rows without differential privacy.
 		for _, job := range from.Unprotected {
 			successor.Unprotected = insertSorted(successor.Unprotected, job)
 		}

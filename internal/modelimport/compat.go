@@ -34,8 +34,8 @@ func (k *UnknownKeys) Add(name string) {
 	}
 }
 
-// Warnings returns a single warning that lists the unknown keys, or nil if there are none. The
-// argument is the file format's own word for its keys, such as "attributes".
+// Warnings returns a single warning that lists the unknown keys, or nil if there are none. `kind`
+// is the word that the warning uses for the keys, such as "attributes".
 func (k *UnknownKeys) Warnings(kind string) []string {
 	if k.names == nil {
 		return nil

@@ -190,9 +190,9 @@ func (w *weightConverter) file() ([]byte, error) {
 // alignedParts encodes the tensors as a safetensors file, and returns the file as byte slices to
 // concatenate.
 //
-// Packed int8 weights must start on a cache-line boundary. The header is therefore padded to a
-// whole number of cache lines, by appending spaces to the description. The tensors that fill whole
-// cache lines come directly after it.
+// Packed int8 weights must start on a cache-line boundary. To ensure this, alignedParts pads the
+// header to a multiple of the cache-line size, by appending spaces to `description`. Directly after
+// the header, it puts the tensors whose sizes are also multiples of the cache-line size.
 func alignedParts(description string, all []safetensors.Tensor) ([][]byte, error) {
 	const line = 64
 	safetensors.Align(all)

@@ -45,9 +45,9 @@ func PackInt8(packed []int32, weights []int8, n, k int) {
 // Int8Stride returns the row stride that ProductInt8 requires for rows of k inputs.
 func Int8Stride(k int) int { return (k + 3) &^ 3 }
 
-// ProductInt8 computes the exact product dst = a·weightsᵀ. dst is m×n. a has m rows of k inputs
-// with stride Int8Stride(k); the padding between rows is ignored. packed holds the n×k weights from
-// PackInt8. k must be at most 2^16.
+// ProductInt8 computes the exact product dst = a·weightsᵀ, an m×n matrix. The matrix `a` has m rows
+// of k inputs, with a stride of Int8Stride(k); the padding between rows is ignored. `packed` holds
+// the n×k weights from PackInt8. k must be at most 2^16.
 func ProductInt8(dst []int32, a []int8, packed []int32, m, n, k int) {
 	if m == 0 || n == 0 || k == 0 {
 		clear(dst[:m*n])
@@ -106,8 +106,8 @@ func QuantiseNarrow(q []int8, x []float32) float32 {
 		}
 		top = max(top, sums[0], sums[1], sums[2], sums[3])
 	}
-	// Scale the largest sum to 126 instead of 128, because rounding four weights can increase their
-	// sum by up to 2.
+	// Each sum of four weights must be at most 128 after rounding. Rounding can add up to 2, so
+	// scale the largest sum to 126.
 	return quantiseBy(q, x, float32(top/126))
 }
 
@@ -132,8 +132,8 @@ type int8Product struct {
 // all the weights again.
 const (
 	bandBytes = 1 << 17
-	// bandRows is the usual minimum number of rows that are multiplied as one group. Fewer rows are
-	// used only if their inputs would otherwise take more than 4·bandBytes bytes.
+	// bandRows is the minimum number of input rows that are multiplied as one group (a band). The
+	// minimum is lowered if that many rows would occupy more than 4·bandBytes bytes.
 	bandRows = 64
 )
 

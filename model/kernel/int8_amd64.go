@@ -4,11 +4,11 @@ package kernel
 // of products in 16 bits. These additions can saturate. The constants name three variants (forms)
 // of the kernel, each of which avoids saturation in a different way, so that the sums are exact.
 const (
-	// formSigned accepts any inputs. It uses their absolute values, and transfers their signs to
-	// the weights.
+	// formSigned accepts any inputs. It makes each negative input positive, and negates the
+	// corresponding weight to compensate.
 	formSigned   = iota
-	formUnsigned // for inputs from 0 to 127, as after ReLU
-	formNarrow   // for weights from QuantiseNarrow and inputs offset by 128
+	formUnsigned // needs inputs from 0 to 127, such as the outputs of a ReLU
+	formNarrow   // needs weights from QuantiseNarrow; 128 is added to each input
 )
 
 // stripesCall holds the arguments of an AVX2 kernel for int8 matrix products. The kernel multiplies
@@ -43,8 +43,9 @@ func productInt8AVX2(p int8Product) {
 	stride, whole, left := Int8Stride(p.k), p.m/stripeRows, p.m%stripeRows
 	c := stripesCall{dstStride: 4 * p.dstStride, aStride: stride, next: 4 * panelWords(p.k),
 		low: p.low, high: p.high}
-	// The kernel prefetches the next block of weights while it multiplies by the current one.
-	// Choose the prefetch step so that this work is spread over all full groups of four rows.
+	// The kernel prefetches the next block of weights while it multiplies by the current one. It
+	// processes the input rows in groups of four. Choose the prefetch step so that the prefetching
+	// is spread across all complete groups.
 	ahead := min(64, 128/max(whole, 1)+1)
 	for j := 0; j < p.n; j += c.columns {
 		var width int
@@ -99,7 +100,7 @@ func widthAVX2(left int) (width, columns int) {
 	return 0, left
 }
 
-// from returns the arguments for a kernel call that starts at row i and column j.
+// from updates the kernel arguments c to start at row i and column j, and returns a copy of them.
 func (p *int8Product) from(c *stripesCall, i, j int) stripesCall {
 	c.dst, c.a = &p.dst[i*p.dstStride+j], &p.a[i*c.aStride]
 	if p.scales != nil {

@@ -87,9 +87,9 @@ func (s *Server) Servings() []Serving {
 	return out
 }
 
-// count updates the canary statistics of release r by passing them to `add`. It does nothing if the
-// model's statistics are not being collected, or belong to a newer release than r. If they belong
-// to an older release, it resets them first.
+// count calls `add` to update the canary statistics of release r. Each model has statistics for
+// only one release. If that release is older than r, count resets the statistics first. If it is
+// newer, or the model has no statistics, count does nothing.
 func (v *servingStats) count(r *release, add func(*servingCounter)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

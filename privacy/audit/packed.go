@@ -46,9 +46,9 @@ func (l *leaves) add(record []byte) {
 // packedChunk holds compressed records, each preceded by its length.
 type packedChunk struct {
 	b  []byte
-	mu sync.Mutex // guards the open field
-	// open caches the decompressed records until the garbage collector frees them, because
-	// neighbouring records are often read together.
+	mu sync.Mutex // guards the `open` field
+	// `open` caches the decompressed records, because neighbouring records are often read together.
+	// The garbage collector may free this cache.
 	open weak.Pointer[[][]byte]
 }
 

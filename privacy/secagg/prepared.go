@@ -8,11 +8,14 @@ import (
 	"slices"
 )
 
-// Prepared is the state that a node keeps after Node.Confirm. It holds the node's unmask reply: the
-// secret shares that the coordinator needs to unmask the group's sum, one for each sharer. The node
-// sends the reply only once enough survivors have confirmed the same set of survivors, and the
-// reply is never valid for a different set. A Prepared can be stored, so that the node can reply
-// after a restart, but it must be kept secret.
+// Prepared is the state that a node keeps after Node.Confirm. It holds the node's unmask reply,
+// which has one secret share for each sharer. The coordinator needs these shares to unmask the
+// group's sum.
+//
+// The reply is valid for only one set of survivors. The node sends it only after enough survivors
+// have confirmed that set.
+//
+// A Prepared can be stored, so that the node can reply after a restart. It must be kept secret.
 type Prepared struct {
 	view         [32]byte
 	threshold    int

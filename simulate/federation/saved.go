@@ -24,10 +24,11 @@ import (
 // file is stored next to the coordinators' and nodes' directories. It is written once all nodes
 // have enrolled; a federation that is interrupted earlier is created again from scratch.
 type savedFederation struct {
-	Of         string // identifies the experiment and seed; see FederationConfig.Lasting
-	Root       []byte // root certificate
-	Chain      [][]byte
-	Key        []byte                 // Ed25519 seed; Key and Chain form the operator's credential
+	Of    string // identifies the experiment and seed; see FederationConfig.Lasting
+	Root  []byte // root certificate
+	Chain [][]byte
+	// private key (Ed25519 seed) of the operator, whose certificates are in Chain
+	Key        []byte
 	Identities []*coordinatorIdentity `json:"Seats"`
 	Nodes      []string
 
@@ -42,7 +43,8 @@ const (
 )
 
 // ErrFederation indicates that a run cannot be resumed with its saved coordinators and nodes. If
-// their directory is removed, the run starts from scratch and produces the same result.
+// the user removes the federation's directory, the run starts from scratch. This does not change
+// the run's result.
 var ErrFederation = errors.New("the run cannot be resumed with its saved coordinators and nodes")
 
 // Exists reports whether dir contains a resumable federation; see FederationConfig.Lasting.

@@ -79,9 +79,9 @@ func trainerDirs(runs []Run) (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// dirsDiffer reports whether two runs with the same seed but different trainer directories produced
-// different models. That indicates that the directories hold different inputs for which no digest
-// is recorded, such as the trainer's own data.
+// dirsDiffer reports whether the runs' trainer directories seem to hold different inputs, such as
+// the trainer's own data. No digest is recorded for such inputs. dirsDiffer therefore looks for two
+// runs that have the same seed, but different directories and different resulting models.
 func dirsDiffer(runs []Run) bool {
 	bySeed := map[uint64]*Run{}
 	for i := range runs {

@@ -20,10 +20,10 @@ import (
 // scrubEntries is the number of log entries that Scrub reads between pauses.
 const scrubEntries = 256
 
-// Scrub checks the Raft log and the snapshots for disk corruption. It reads them at a limited rate
-// and calls found for each damaged entry or snapshot. Disk corruption does not affect the state in
-// memory, so Scrub repairs damage by taking a new snapshot of that state and deleting the damaged
-// data.
+// Scrub checks the Raft log and the snapshots for disk corruption. It reads them at a limited rate,
+// and calls `found` for each damaged entry or snapshot. Disk corruption does not affect the state
+// in memory, so Scrub repairs damage by taking a new snapshot of that state and deleting the
+// damaged data.
 func (r *Replica) Scrub(ctx context.Context, found func(what string)) error {
 	entry, err := r.RaftLog.scrub(ctx, found)
 	if err != nil {

@@ -1,7 +1,7 @@
 package imagefile
 
-// Packed is the number of bytes that Pack stores in each float64. A float64 represents integers of
-// this size exactly.
+// Packed is the number of bytes that Pack stores in each float64. A float64 can hold any six-byte
+// integer exactly.
 const Packed = 6
 
 // Pack packs the pixels into float64 values, six bytes (see [Packed]) per value. Each value is an

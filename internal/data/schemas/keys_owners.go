@@ -10,8 +10,12 @@ import (
 )
 
 // A row's key consists of the values of all columns whose Key field is true. There are two types of
-// key column. An ordinary column, such as an item or a time, keeps its normal use as well. A column
-// whose kind is Key only identifies rows: it stores a hash of its text, and models do not read it.
+// key column:
+//
+//   - An ordinary column, such as an item or a time, can be part of the key. It is otherwise used
+//     as normal.
+//   - A column of kind Key serves only to identify rows. It stores a hash of its text, and models
+//     do not read it.
 
 // A column of kind Key stores a 104-bit hash, split into two integers of 52 bits. With a billion
 // distinct keys, the probability of any collision is below 1e-13.
@@ -37,8 +41,9 @@ func (c *Column) completeIdentity() {
 	}
 }
 
-// checkKeyColumn returns an error if the column is marked as a key column but cannot be one. The
-// usual cause is that the column could store different values from a file as the same value.
+// checkKeyColumn returns an error if the column is marked as a key column but cannot be one.
+// Usually this is because the column loses information, for example through hash collisions, so
+// different keys could become equal.
 func (c *Column) checkKeyColumn(label bool) error {
 	const alone = "remove all settings except name and key, so that the column is only a key and " +
 		"not a feature"

@@ -25,7 +25,8 @@ func SetParts(s *Schema, r Row, places []int, text string, zones Zones) error {
 	return s.setParts(r, places, text, zones)
 }
 
-// Named reports whether a column's ids are strings, either listed or hashed.
+// Named reports whether a column's ids are strings rather than numbers. The schema either lists
+// such strings or has them hashed.
 func Named(c *Column) bool { return c.named() }
 
 // Gathered reports whether a column is a history: a sequence that is built from earlier rows.

@@ -7,8 +7,8 @@ import (
 )
 
 // TimeUnit describes how a number encodes a time, for example as Unix seconds. Rows store the
-// original number rather than the decoded time. This preserves the numbers' order in case the
-// column is really just a counter.
+// original number rather than the decoded time. The column may really be a counter and not a time,
+// and decoding could then change the order of its values.
 type TimeUnit struct {
 	perSecond float64 // ticks per second, for a Unix timestamp
 	layout    string  // time layout, for a date written as digits

@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Changes collects the values that a file adds or replaces in one column of a table with a key.
-// These values are validated separately from the unchanged ones. A file that repeats the whole
-// table has far more unchanged rows than new ones, so errors in the new rows would not show in the
-// statistics of the whole file.
+// Changes collects the values that a file adds or replaces in one column. It is used for tables
+// with a key column, where each file may repeat all existing rows. In such a file, the unchanged
+// rows far outnumber the others and would hide errors in them. New and changed values are therefore
+// validated separately.
 type Changes struct {
 	added         histogram
 	before, after histogram // old and new values of changed rows
@@ -32,8 +32,8 @@ func (n *Changes) Replace(line int, before, after float64) {
 // CheckChanges returns a warning if a column's new or changed values differ greatly in scale from
 // its earlier values. Otherwise it returns nil.
 //
-// If the table has a key column, CheckColumn has already checked the scale of the whole file, and
-// has saved any warning in r.Held without reporting it. The result of CheckChanges replaces that
+// For a table with a key column, CheckColumn runs first and checks the scale of the whole file. It
+// does not report its warning, but saves it in r.Held. The result of CheckChanges replaces that
 // saved warning.
 func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	past, held := r.Past[name], func(w Warning) bool { return w.Column == name }
@@ -43,8 +43,8 @@ func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	r.Held = slices.DeleteFunc(r.Held, held)
 	w, rows := past.checkJump(&n.added, nil), "in the new rows, "
 	// The changed rows may not be typical of the table. For example, the largest accounts change
-	// most often. So compare the changed rows with the table only if their new values differ in
-	// scale from their own old values.
+	// most often. So first compare the new values of those rows with their old values. Compare them
+	// with the whole table only if their scale has changed.
 	moved := n.before.n == 0 || math.Abs(n.after.all().mean-n.before.all().mean) >= jumpSteps ||
 		n.after.compare(&n.before, &histogram{}) != nil
 	if moved && (w == nil || w.Level == Possible) {

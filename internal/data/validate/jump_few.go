@@ -6,14 +6,15 @@ import (
 )
 
 // minSurpriseFew is the significance threshold of checkFewRows, expressed as -ln(p) with p = 0.001.
-// Few numbers are tested, so this level is strict enough for a warning.
+// This is strict enough to avoid false warnings, because only a few numbers are tested.
 const minSurpriseFew = 6.9
 
-// checkFewRows looks for a few numbers that are in a different unit, such as those from one sales
-// channel of a small shop. histogram.compare cannot detect so few outliers.
+// checkFewRows detects a small number of values that use a different unit from the rest of the
+// column. An example is the amounts from one sales channel of a small shop. histogram.compare
+// cannot detect so few outliers.
 //
-// A large value alone is weak evidence, because it could be a large sales order. The outliers must
-// also differ in format (integer or decimal), or lie far beyond all earlier numbers. They may still
+// A large value alone is weak evidence, because it could be a large sale. The outliers must also
+// differ in format (integer or decimal), or lie far beyond all earlier values. Even then they may
 // be correct, so this warning never rejects a file.
 func (p *History) checkFewRows(s *histogram) *Warning {
 	past := &p.since
@@ -56,13 +57,14 @@ func (p *History) checkFewRows(s *histogram) *Warning {
 		earlierRows).withRows(outliers.n)
 }
 
-// formSurprise measures how unusual the outliers' format (integer or decimal) is. The result is
-// -ln(p), where p is the probability of that format arising by chance. If `sign` is 1, it tests
+// formSurprise measures how unusual the outliers' number format (integer or decimal) is. The result
+// is -ln(p), where p is the probability of that format arising by chance. If `sign` is 1, it tests
 // whether the large outliers are all integers, like cents among euros. If `sign` is -1, it tests
 // whether the small outliers all have decimals.
 //
-// It returns 0 if the format is common among the earlier numbers. Expensive items often have round
-// prices, so it also returns 0 if the format is common on just the outliers' side of the median.
+// It returns 0 if the format is common among the earlier numbers. It also returns 0 if the format
+// is common among those that lie on the same side of the median as the outliers. For example,
+// expensive items often have round prices.
 func (s *histogram) formSurprise(outliers, typical summary, sign int) float64 {
 	like := func(g summary) int {
 		if sign < 0 {

@@ -2,8 +2,8 @@ package validate
 
 import "math"
 
-// TypicalRange is the typical magnitude of a column's non-zero numbers on other nodes. If the
-// magnitude is uncertain, it lies between Min and Max. A bound of 0 is unknown.
+// TypicalRange gives bounds (Min and Max) on the typical magnitude of a column's non-zero values on
+// other nodes. A bound is 0 if it is unknown.
 type TypicalRange struct {
 	// The JSON keys differ from the field names, and must not change because nodes store them on
 	// disk.
@@ -11,10 +11,11 @@ type TypicalRange struct {
 	Max float64 `json:"Most"`
 }
 
-// UnitCheck detects whether a column uses a different unit on this node than on other nodes. It
-// compares the column's values with the range in `Typical`, which is the only field that must be
-// set. The different unit may affect most rows, some imports, or only the newest rows. Add the
-// values in arrival order, and call EndImport between imports.
+// UnitCheck detects whether a column uses one unit on this node and another on other nodes. The
+// mismatch may affect most rows, some imports, or only the newest rows.
+//
+// To use it, set the Typical field to the range on other nodes. Then pass the column's values to
+// the Number method in arrival order, and call EndImport between imports.
 type UnitCheck struct {
 	Typical TypicalRange
 
@@ -23,23 +24,23 @@ type UnitCheck struct {
 }
 
 // side tracks a column's outliers in one direction, either above or below the typical range. An
-// outlier is a value that is outside that range by a factor of 32 or more (jumpSteps).
+// outlier is a value that is outside that range by a factor of 32 or more (see jumpSteps).
 //
-// It also finds stretches of consecutive values that are mostly outliers, using Page's CUSUM
+// The type also finds stretches of consecutive values that are mostly outliers, using Page's CUSUM
 // method.
 type side struct {
-	all, current segment // the column's values in the table and in the current import
+	all, current segment // summaries of the whole column and of the current import
 	newest       segment // the latest stretch of values that are mostly outliers
-	imports      segment // the latest stretch of imports whose values are mostly outliers
-	best         segment // the stretch of imports with the largest excess of outliers
+	imports      segment // the latest stretch of consecutive imports that hold mostly outliers
+	best         segment // the stretch of imports in which outliers most outnumber other values
 }
 
-// segment summarises consecutive numbers.
+// segment is a summary of a stretch of consecutive values in a column.
 type segment struct {
 	n, outliers         int
 	steps, outlierSteps int
-	// `lead` is the number of outliers minus the number of other values. A value that repeats the
-	// previous one is not counted.
+	// `lead` is the number of outliers minus the number of non-outliers. A run of equal values
+	// counts as one value.
 	lead         int
 	rises, falls int
 }
@@ -95,9 +96,9 @@ func (a *UnitCheck) EndImport() {
 	}
 }
 
-// Check returns a warning if the column seems to use a different unit than the range in a.Typical.
-// Otherwise it returns nil. Call it after the last number. `others` tells the reader of the warning
-// where that range came from.
+// Check returns a warning if the column's values are so far from a.Typical that they seem to use a
+// different unit. Otherwise it returns nil. Call it after recording all values. `others` is text
+// for the warning that says where the typical range came from.
 func (a *UnitCheck) Check(others string) *Warning {
 	a.EndImport()
 	if subject, outliers := a.up.check(); outliers.n > 0 {
@@ -111,9 +112,9 @@ func (a *UnitCheck) Check(others string) *Warning {
 
 func (s *side) check() (subject string, _ segment) {
 	n := float64(s.all.n)
-	// A file may simply end with its most expensive items, which is not a change of unit. So flag
-	// the newest numbers only if they include at least half of the table's outliers and are not
-	// sorted.
+	// A file that is sorted by price ends with its most expensive items, which is not a change of
+	// unit. So warn about the newest values only if they are unsorted and include at least half of
+	// the column's outliers.
 	newest := 2*s.newest.outliers >= s.all.outliers &&
 		10*min(s.newest.rises, s.newest.falls) > s.newest.rises+s.newest.falls
 	switch {
@@ -127,9 +128,10 @@ func (s *side) check() (subject string, _ segment) {
 	return "", segment{}
 }
 
-// isSignificant reports whether a segment meets two conditions: it has too many outliers to be
-// chance, and its scale differs from the rest of the table. The second condition prevents a warning
-// when a shop whose prices are always high has a good week.
+// isSignificant reports whether a segment of a column's values is unusual enough for a warning. The
+// segment must have too many outliers to be explained by chance. Its values must also differ in
+// scale from the rest of the column. Without this second condition, a good week at an expensive
+// shop could cause a warning.
 func (s *side) isSignificant(part segment) bool {
 	rest := s.all.n - part.n
 	if rest < minHistory || float64(part.lead) < 8+2*math.Log(float64(s.all.n)) {
@@ -139,8 +141,8 @@ func (s *side) isSignificant(part segment) bool {
 	return math.Abs(steps) >= jumpSteps-driftSteps/2.
 }
 
-// stepsAbove returns the mean distance by which the outliers exceed `size`, on a logarithmic scale.
-// Two steps on that scale are a factor of 2.
+// stepsAbove returns how far the outliers are above `size` on average. The result is in logarithmic
+// steps, where two steps are a factor of 2.
 func (s segment) stepsAbove(size float64) float64 {
 	return float64(s.outlierSteps)/float64(s.outliers) - float64(stepOf(size))
 }

@@ -2,11 +2,11 @@ package review
 
 import "fmt"
 
-// A scheduled run of a recurring job trains on the served model's training rows, plus all rows that
-// arrived since. The run's evaluation may reveal a problem, such as concept drift or outdated
-// column statistics. An extra run, called a trial, then follows immediately. The trial trains from
-// scratch, on a different range of rows or with new statistics. The trial's model is released only
-// if its loss is low enough compared with the served model's loss; see Plan.Margin.
+// This file plans the runs of a recurring job. A scheduled run trains on the same rows as the
+// served model, plus all newer rows. Its evaluation may reveal a problem, such as concept drift or
+// outdated column statistics. An extra run, called a trial, then follows immediately. The trial
+// trains from scratch, on a different range of rows or with new statistics. Its model is then
+// compared with the served model to decide whether to release it; see Plan.Margin.
 
 // Past is the history of a job that Next uses to plan the next run.
 type Past struct {
@@ -22,16 +22,17 @@ type Past struct {
 }
 
 const (
-	// minEvaluationRows is the minimum size of the range of rows on which a run is evaluated. The
-	// range is normally the newest eighth of the run's rows, and only about a fifth of it is
-	// validation rows. With too few validation rows, noise in the metrics would trigger early
-	// stopping.
+	// A run is normally evaluated on the newest eighth of its rows. minEvaluationRows is the
+	// minimum number of rows in that range. Only about a fifth of them are validation rows, so a
+	// smaller range would give noisy metrics, which could stop training too early.
 	minEvaluationRows = 4000
 	// A trial's model is released only if it beats the served model by a margin (see Plan.Margin).
-	// These constants are the margins, in tenths of a standard error. A margin may be negative.
+	// These constants are the margins, in tenths of a standard error. A negative margin allows the
+	// trial's model to be worse.
 	//
-	//   - shrinkMargin is for a trial that drops old rows. Its model must be clearly better,
-	//     because the comparison favours it: the same rows were used for its early stopping.
+	//   - shrinkMargin is for a trial that drops old rows. Its model must be clearly better. The
+	//     comparison is biased in its favour, because it uses the rows that decided when the trial
+	//     stopped training.
 	//   - widenMargin is for a trial that adds older rows. Its model may be slightly worse.
 	//   - renewMargin is for a trial with new column statistics. This margin is the most lenient,
 	//     because the new statistics will also fit future rows better.
@@ -44,9 +45,11 @@ const (
 	maxWarmStarts = 6
 )
 
-// Next plans the next run of a recurring job. Call it only if the job's approved terms allow the
-// column statistics to be recomputed. If a scheduled run is due, Next plans that run. Otherwise it
-// plans a trial if the last run's results call for one. ok is false if no run is needed.
+// Next plans the next run of a recurring job. If a scheduled run is due, Next plans that run.
+// Otherwise it plans a trial if the last run's results call for one. `ok` is false if no run is
+// needed.
+//
+// Call Next only if the job's approved terms allow the column statistics to be recomputed.
 func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 	switch {
 	case p.Review == nil:
@@ -58,15 +61,15 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 		if plan, ok = p.statisticsTrial(now); !ok {
 			plan, ok = p.windowTrial(now)
 		}
-	// The last run was a trial with new column statistics, which may not have fixed the problem. A
-	// trial that drops old rows may therefore follow it.
+	// The last run was a trial with new column statistics. New statistics may not have been enough
+	// to fix the model, so consider a second trial that drops old rows.
 	case p.Plan.isStatisticsTrial():
 		plan, ok = p.windowTrial(now)
 		ok = ok && plan.Margin == shrinkMargin
 	case p.Plan.Margin == shrinkMargin && p.Plan.Anew && p.Window.Lost && !p.Restarts:
-		// The last trial dropped old rows, trained from scratch and was not released. This job has
-		// a fixed number of rounds, which may be too few to catch up with a model that has been
-		// trained for months. Repeat the trial, this time starting from the served model.
+		// The last trial dropped old rows and trained from scratch, but its model was not released.
+		// The job's fixed number of rounds may have been too small for a new model to match the
+		// served one. Repeat the trial, this time starting from the served model.
 		plan = p.Plan
 		plan.Anew = false
 		return plan, true
@@ -83,19 +86,21 @@ func Next(p Past, now int64, due bool) (plan Plan, ok bool) {
 func (p Plan) isStatisticsTrial() bool { return p.Margin == renewMargin }
 
 // needsRetraining reports whether a scheduled run should train from scratch instead of continuing
-// from the served model. A model that is trained further in run after run overfits its oldest rows,
-// so it must be retrained from time to time. Tree ensembles are retrained in every run, because
-// additional trees can never undo that overfitting. Training a new ensemble also takes only a few
-// more rounds than extending the old one.
+// from the served model. If every run continued the same model, it would overfit its oldest rows,
+// so it must be retrained from time to time.
+//
+// Tree ensembles are retrained in every run, because additional trees can never undo that
+// overfitting. Training a new ensemble also takes only a few more rounds than extending the old
+// one.
 func (p Past) needsRetraining() bool {
 	return p.Restarts && (p.Grows || p.SinceAnew >= maxWarmStarts || 4*p.ServedRows >= 5*p.AnewRows)
 }
 
-// validationWindow returns the range of recent rows on which a run is evaluated. It assumes that
-// the run has the same training range as the served release.
+// validationWindow returns the range of recent rows on which to evaluate a run. It assumes that the
+// run trains on the same range of rows as the served release.
 //
-// If concept drift has shortened the training range, the result covers at most the newer half of
-// that range. The older half may still include rows from before the drift.
+// If older rows were dropped from training because of concept drift, the result covers at most the
+// newer half of the training rows. The older half may still include rows from before the drift.
 func (p Past) validationWindow(at int64) Window {
 	rows := min(max(minEvaluationRows, p.ServedRows/8), p.ServedRows)
 	if p.Train != (Window{}) {
@@ -104,8 +109,9 @@ func (p Past) validationWindow(at int64) Window {
 	return Window{at, p.Review.shareOf(rows)}
 }
 
-// statisticsTrial plans a trial if too many recent values are outside the range of the job's column
-// statistics. The trial recomputes the statistics and trains from scratch on the same rows.
+// statisticsTrial plans a trial if the job's column statistics no longer fit the data, because too
+// many recent values are out of range. The trial recomputes the statistics and trains from scratch.
+// It does not change the range of training rows.
 func (p Past) statisticsTrial(now int64) (Plan, bool) {
 	column, misfit := p.Review.Misfit()
 	if !misfit || p.Plan.Anew || p.Renewal.Lost && !p.mayRetry(p.Renewal, p.Review.CheckedRows) {
@@ -121,8 +127,9 @@ func (p Past) statisticsTrial(now int64) (Plan, bool) {
 		Why: "the statistics no longer fit " + what}, true
 }
 
-// windowTrial plans a trial that trains only on the rows that arrived after the last sudden change
-// in the loss. It plans no trial if the served release was trained on a similar number of rows.
+// windowTrial plans a trial with a different range of training rows: those that arrived after the
+// last sudden change in the loss. It plans no trial if that range is similar in size to the served
+// release's range.
 func (p Past) windowTrial(now int64) (Plan, bool) {
 	band, used := p.lastChangePoint(), p.ServedRows
 	rows, w := p.Review.rowsUpTo(band), Window{now, BandEnd(band)}
@@ -141,15 +148,14 @@ func (p Past) windowTrial(now int64) (Plan, bool) {
 	return Plan{}, false
 }
 
-// shrinksWindow reports whether dropping the rows that are older than the given age band would
-// leave far fewer training rows. That means at most 75% as many as the served release was trained
-// on.
+// shrinksWindow reports whether the given age band and all newer bands hold far fewer rows than the
+// served release was trained on. "Far fewer" means at most 75%.
 func (p Past) shrinksWindow(band int) bool { return 4*p.Review.rowsUpTo(band) <= 3*p.ServedRows }
 
-// bandAfterChange returns the oldest age band on which to evaluate a trial that drops old rows.
-// `band` is the oldest band that the trial trains on, and may include rows from before the data
-// changed. The result is therefore the next newer band, unless that would leave too few validation
-// rows. In that case, the result is `band` itself.
+// bandAfterChange returns the oldest age band to include when evaluating a trial that drops old
+// rows. `band` is the oldest band that the trial trains on. It may contain rows from before the
+// concept drift, so the result is normally the next newer band. If that would leave too few
+// validation rows, the result is `band` itself.
 func (p Past) bandAfterChange(band int) int {
 	var rows int64
 	for _, model := range p.Review.Models[:min(len(p.Review.Models), 1)] {
@@ -163,9 +169,11 @@ func (p Past) bandAfterChange(band int) int {
 	return band - 1
 }
 
-// lastChangePoint finds the most recent sudden change in the loss, and returns the oldest age band
-// whose rows arrived after the change. It first examines the model that was served before the last
-// run. That model has seen the fewest recent rows, so its loss shows a change most clearly.
+// lastChangePoint finds the most recent sudden change in the loss across the age bands. It returns
+// the oldest band whose rows arrived after that change.
+//
+// Each evaluated model has its own losses, and the model that was served before the last run is
+// examined first. It was trained on the fewest recent rows, so it shows a change most clearly.
 func (p Past) lastChangePoint() int {
 	models, band := p.Review.Models, Bands-1
 	if p.Served && (!p.Plan.Trial || !p.Released) {
@@ -187,9 +195,10 @@ func (p Past) lastChangePoint() int {
 	return band
 }
 
-// mayRetry reports whether the trial t is worth repeating. It is if the number of new rows since
-// the trial is at least 40% of `rows`, or if maxRunsBetweenTrials runs have passed. As the data
-// grows, trials for a persistent problem therefore become less frequent.
+// mayRetry reports whether the trial t is worth repeating. It returns true once
+// maxRunsBetweenTrials runs have passed, or once the new rows since the trial amount to 40% of
+// `rows`. As the table grows, reaching 40% takes longer, so trials for a persistent problem become
+// less frequent.
 //
 // The number of new rows is estimated in two ways, and the larger estimate is used:
 //

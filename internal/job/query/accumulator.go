@@ -24,8 +24,8 @@ type Accumulator struct {
 	days    *dayReader // nil if the query does not use the time column
 
 	owners []int // indexes of the owner columns in a row
-	// seen tracks the distinct customers whose rows contribute to each aggregate, so that MinOwners
-	// can be enforced. It has one element for each pair of an aggregate and an owner column.
+	// `seen` tracks the distinct customers whose rows contribute to each aggregate, so that
+	// MinOwners can be enforced. For each aggregate, it has one set per owner column.
 	seen []ownerSet
 }
 
@@ -177,7 +177,8 @@ func (d *dayReader) of(row schemas.Row) int {
 	}
 	year, month, day := t.Date()
 	switch float64(year*10_000 + int(month)*100 + day) {
-	// A number such as 20260331 is already a local date, so do not convert its time zone.
+	// x spells out a date in digits, such as 20260331. It is already a local date, so do not
+	// convert it to the table's time zone.
 	case math.Floor(x), math.Floor(x / 1e4), math.Floor(x / 1e6):
 		return DayOf(t)
 	}

@@ -22,7 +22,7 @@ type sketch []histogram
 // repeated value is therefore likely to equal an edge, which makes a quantile at that value exact.
 type histogram struct {
 	edges []float64 // in ascending order
-	at    int       // offset of the first bin in the query's response vector
+	at    int       // offset of the first bin in the vector that a node sends in response to the query
 }
 
 func (h histogram) bins() int { return 2*len(h.edges) + 1 }
@@ -36,8 +36,8 @@ func (h histogram) bin(x float64) int {
 	return h.at + 2*i
 }
 
-// maxZoomBins is the maximum number of bins in a histogram that refines a quantile (see Zoom). One
-// such histogram improves the estimate by four or five decimal digits.
+// maxZoomBins is the maximum number of bins in a histogram that refines a quantile estimate (see
+// Zoom). With this many bins, the estimate gains four or five significant digits.
 const maxZoomBins = 1 << 16
 
 // edgesFor returns the edges of a histogram for a column, with at most the given number of bins.
@@ -159,9 +159,9 @@ type Quantile struct {
 	// RankError is a guaranteed bound on the error of the estimate, as a fraction of all values. If
 	// Percent is 50 and RankError is 0.01, Value lies between the 49th and the 51st percentile.
 	RankError float64 `json:"rank_error"`
-	// Zoom is the range of values for which a follow-up query must request finer histogram bins.
-	// The query needs them either to improve this estimate or to avoid losing its current
-	// precision. Zoom is nil if no finer bins are needed.
+	// Zoom is the range of values in which a follow-up query must use finer histogram bins. The
+	// finer bins either improve this estimate, or preserve the precision that earlier fine bins
+	// gave it. Zoom is nil if no finer bins are needed.
 	Zoom *Zoom `json:"zoom,omitempty"`
 }
 
@@ -182,9 +182,9 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	switch {
 	case best.RankError > Tolerance && from < to:
 		best.Zoom = &Zoom{float64(number), from, to}
-	// This estimate is precise only because the query requested finer bins around it. Request those
-	// bins again, in case other quantiles need a follow-up query. Without them, the follow-up would
-	// make this estimate less precise.
+	// This estimate is precise only because the query used finer bins around it. Other quantiles
+	// may need a follow-up query, which would recompute this estimate too. Request finer bins
+	// again, so that it stays precise.
 	case used.at != s[0].at:
 		best.Zoom = &Zoom{float64(number), used.edges[0], used.edges[len(used.edges)-1]}
 		if from < to {
@@ -196,9 +196,9 @@ func (s sketch) quantile(number int, sum []int64, count int64, percent float64) 
 	return best
 }
 
-// find locates the value at a given position (rank) in the sorted values. It returns the closest
-// bin edge, the distance in positions between that edge and the rank, and lower and upper bounds on
-// the true value.
+// find estimates the value at position `rank` in the sorted values. The estimate is the closest bin
+// edge (`edge`), which is `missed` positions away from `rank`. The true value lies between `from`
+// and `to`.
 func (h histogram) find(sum []int64, rank float64) (edge, missed, from, to float64) {
 	bins, below, i := sum[h.at:h.at+h.bins()], 0.0, 0
 	for ; i < len(bins)-1 && below+float64(bins[i]) < rank; i++ {

@@ -22,12 +22,11 @@ var errTruncated = errors.New("the model difference is truncated, or has more va
 // Apply applies downloaded model differences to a node's copy of the model file, and returns the
 // updated file. `chain` holds one or more concatenated differences.
 //
-// Apply normally modifies `file` in place and returns it. If a difference was created by the
-// function Edits, it returns a new slice instead. After an error, the content of `file` is
-// undefined.
+// Apply normally modifies `file` in place and returns it. If a difference was created by [Edits],
+// Apply returns a new slice instead. After an error, the content of `file` is undefined.
 //
-// Differences that were made for another model do not always cause an error, so check the digest of
-// the result.
+// Apply does not always detect a difference that was made for another model, so the caller must
+// check the digest of the result.
 func Apply(file, chain []byte) (_ []byte, err error) {
 	a := applier{rest: chain}
 	for i := 1; len(a.rest) > 0; i++ {
@@ -83,8 +82,8 @@ func (a *applier) apply(body []byte) error {
 	}
 }
 
-// readSpan decodes a count n from the model difference. It then removes the first n float32 values
-// from *body and returns them as bytes. *body holds the model's remaining tensor data.
+// readSpan decodes a count n from the model difference, and returns the bytes of the model's next n
+// float32 values. It removes those bytes from *body, which holds the model's remaining tensor data.
 func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	if span, ok := a.readItems(body, 4); ok {
 		return span, nil
@@ -92,9 +91,9 @@ func (a *applier) readSpan(body *[]byte) ([]byte, error) {
 	return nil, errTruncated
 }
 
-// readItems decodes a count n from the model difference in a.rest. It then removes the first n
-// items from the slice that `from` points to, and returns them. Each item is `width` bytes long.
-// That slice may be a.rest itself.
+// readItems decodes a count n from a.rest, the unread part of the model difference. It then removes
+// the first n items from *from and returns them. Each item is `width` bytes long. `from` may point
+// to a.rest itself.
 func (a *applier) readItems(from *[]byte, width uint64) (front []byte, ok bool) {
 	n, size := binary.Uvarint(a.rest)
 	if size <= 0 {
@@ -120,13 +119,13 @@ func (a *applier) add(span []byte, step float32) (err error) {
 		}
 		x := raw.Floats(span[:4*len(steps)])
 		for i, q := range steps {
-			// This adds q × step, with the same result on every processor. The float32 conversion
-			// prevents the compiler from using a fused multiply-add. Subtracting the negated
-			// product keeps a parameter of -0 unchanged when q is 0.
+			// Add q × step. The outer float32 conversion prevents a fused multiply-add, so the
+			// result is the same on every processor. The code subtracts -q × step because a plain
+			// addition would turn a parameter of -0 into +0 when q is 0.
 			x[i] -= float32(float32(-q) * step)
 		}
-		// Copy the new values back into `span`. This matters only if the file is not aligned in
-		// memory; otherwise x and `span` share their memory.
+		// If the file is not aligned in memory, x is a copy of the start of `span`, so write the
+		// new values back. Otherwise the two share memory, and the copy has no effect.
 		span = span[copy(span, raw.Bytes(x)):]
 	}
 	return nil

@@ -29,8 +29,8 @@ const TrainingPrefix = "train."
 // Limits on the number of metrics.
 const (
 	MaxInReply = 32
-	// MaxInUpdate allows for one set of training metrics and one set of evaluation metrics. It is
-	// also the maximum number of metrics that are displayed for a round.
+	// MaxInUpdate is the maximum number of metrics in a node's update, which may hold both training
+	// and evaluation metrics. It is also the maximum number that is displayed for a round.
 	MaxInUpdate = 2 * MaxInReply
 	MaxInSum    = 4 * MaxInUpdate
 )
@@ -54,10 +54,13 @@ func ValidName(s string) bool { return namePattern.MatchString(s) }
 type Metric struct {
 	Name            string
 	Nodes, Examples int64
-	// Digits holds the sum over nodes of the metric's value times the node's number of examples.
-	// That sum could overflow one int64, so each value is converted to millionths and split into
-	// three digits in base digitBase, lowest first. All three digits have the sign of the value.
-	// Each digit is weighted and summed separately, and stays within 2^56 for up to 2^16 nodes.
+	// Digits holds the weighted sum of the nodes' values. Each node's weight is its number of
+	// examples.
+	//
+	// The sum could overflow one int64. Each value is therefore converted to millionths and split
+	// into three digits in base digitBase, lowest first. All three digits have the sign of the
+	// value. The digits are weighted and summed separately. Each of the three sums stays within
+	// 2^56 for up to 2^16 nodes.
 	Digits [3]int64
 }
 

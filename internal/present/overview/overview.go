@@ -20,7 +20,7 @@ const (
 	Fork        = "fork"        // nodes have seen two conflicting versions of the audit log
 	Quality     = "quality"     // a model's live metric has degraded
 	Drift       = "drift"       // a column's distribution differs from the training data
-	Schema      = "schema"      // a job's schema does not cover many of the nodes' rows
+	Schema      = "schema"      // many of the nodes' rows do not fit a job's schema
 	Job         = "job"         // a job has failed, or its runs keep failing
 	Stalled     = "stalled"     // a job cannot start a round or publish a release
 	Excluded    = "excluded"    // nodes that a job selects do not participate in it

@@ -85,9 +85,9 @@ func linkTarget(link string) string {
 	return filepath.Join(dir, target)
 }
 
-// hashOf returns a file's hash in hexadecimal. The expected length of the hash (digits) selects the
-// algorithm. A length of 40 selects the git blob id, which the hub uses for small files. Any other
-// length selects SHA-256, which the hub uses for large files.
+// hashOf returns a file's hash in hexadecimal. `digits` is the expected length of the hash, and
+// selects the algorithm. A length of 40 selects the git blob id, which the hub uses for small
+// files. Any other length selects SHA-256, which the hub uses for large files.
 func hashOf(path string, digits int) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

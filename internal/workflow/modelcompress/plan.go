@@ -23,15 +23,15 @@ type Plan struct {
 	maker variants.Builder
 	names []string
 	eval  evaluator
-	// `recorded` holds the teacher model's precomputed outputs for the evaluation rows. It is nil
-	// if choir can run the teacher itself. In that case, the first variant is the teacher.
+	// `recorded` holds precomputed outputs of the teacher model for the evaluation rows. If choir
+	// is able to run the teacher, this field is nil and the teacher is the plan's first variant.
 	recorded []float32
 
 	// These fields are set only for a model with text encoders.
 	encoders Encoders
 	texts    []schemas.Row // rows with raw text, for measuring latency
-	// hashed is a separate plan for the student variants, which read hashed n-grams instead of
-	// using the encoders. It is nil if there is no such plan.
+	// `hashed` is a separate plan for the student variants, which read hashed n-grams instead of
+	// using the text encoders. It is nil if there is no such plan.
 	hashed *Plan
 }
 
@@ -67,7 +67,7 @@ func NewPlan(
 // Variants returns the names of the variants that Run builds.
 func (p *Plan) Variants() []string { return slices.Clone(p.names) }
 
-// HasWeights reports whether a model can be quantised and pruned.
+// HasWeights reports whether a model has weights that can be quantised and pruned.
 func HasWeights(m *model.Model) bool {
 	return family.Part(m.Network.Family()).Has(capability.Compression)
 }
@@ -157,8 +157,8 @@ func releasePlan(
 	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
 	p := &Plan{maker: variants.Builder{Spec: spec, Float: m}}
 	if len(public) > 0 {
-		// In a real job, this field holds the id of the blob with the public rows. There is no blob
-		// here, so use a placeholder to show that public rows exist.
+		// In a real job, spec.Public is the id of a blob that holds the public rows. Here the rows
+		// are passed directly, so set a placeholder id to indicate that they exist.
 		spec.Public = []byte("given")
 		p.maker.Public = features(m, public)
 	}

@@ -12,9 +12,10 @@ import (
 )
 
 // compareRankings compares an imported recommender with the original and counts the rows on which
-// they disagree. They disagree if the imported model gives one of the original's top items a
-// different score, or ranks an item from outside that list above one of them. owned[i] lists the
-// items that the customer in row i already had. `owned` may be empty.
+// they disagree. For each row, the original provides a list of top items. The imported model
+// disagrees if it scores a listed item differently, or ranks an unlisted item above a listed one.
+//
+// owned[i] holds the items that the customer in row i already had. `owned` may be empty.
 func compareRankings(cfg Config, owned [][]int32) (Result, error) {
 	m := cfg.Model
 	objective, err := task.OfModel(m)
@@ -66,8 +67,8 @@ type fixedPredictor []float32
 func (g fixedPredictor) Predict(_, outputs []float32) { copy(outputs, g) }
 
 // A scoreTransform converts an item's logit to the kind of score that the original model outputs.
-// It also takes the logit and score of the top item as a reference, because logits are defined only
-// up to a constant. The second result is the derivative of the score with respect to the logit.
+// Logits may be offset by an unknown constant, so the top item's logit and score serve as a
+// reference point. `slope` is the derivative of the score with respect to the logit.
 type scoreTransform func(logit, topLogit, topScore float64) (score, slope float64)
 
 func asLogits(logit, topLogit, topScore float64) (float64, float64) {
@@ -89,9 +90,9 @@ type itemComparison struct {
 	tolerance float64 // error that rounding may have added to the original model's scores
 }
 
-// mismatch describes how the imported model's logits for one row disagree with the original model's
-// top items. It returns "" if they agree. `offered` holds the same logits, but with -Inf for each
-// item that a node would never recommend.
+// mismatch compares, for one row, the imported model's logits with the original model's top items
+// (`best`). It returns a description of the disagreement, or "" if they agree. `offered` is a copy
+// of `logits` with -Inf for each item that a node would never recommend.
 func (c itemComparison) mismatch(
 	best matrixfile.Ranking, logits, offered []float32, transform scoreTransform,
 ) string {
@@ -111,9 +112,9 @@ func (c itemComparison) mismatch(
 		if !(float64(z) > cutoff) || slices.Contains(best.Items, int32(id)) {
 			continue
 		}
-		// The imported model ranks this item above the last item in the original model's top list.
-		// That is acceptable if the two items have the same float32 score, because tied items may
-		// come in any order. Saturated sigmoids cause such ties.
+		// This item is not in the original model's top list, but the imported model ranks it above
+		// that list's last item. This is acceptable if the two items have the same float32 score,
+		// because tied items may come in any order. Saturated sigmoids cause such ties.
 		got, _ := transform(float64(z), topLogit, topScore)
 		if float32(got) != best.Scores[last] {
 			return fmt.Sprintf("ranks item %s above item %s", c.name(id), c.name(int(best.Items[last])))

@@ -17,7 +17,8 @@ type Batch struct {
 	Rows [][]Row // indexed by node; oldest row first
 }
 
-// Player replays one period at a time on a Fleet and records each period's scores.
+// Player replays historical rows on a Fleet, one time period after another. It records the
+// prediction scores for each period.
 type Player struct {
 	*Fleet
 	scorer   *scorer

@@ -6,7 +6,7 @@ import "choir.example/internal/data/schemas"
 type table struct {
 	schema  *schemas.Schema // schema of the nodes' tables
 	columns []string        // schema columns that appear in files (not derived columns)
-	label   int             // index of the label in columns
+	label   int             // index of the label in `columns`
 
 	// the column that lists a customer's earlier items; nil unless the model is a recommender
 	history *schemas.Column

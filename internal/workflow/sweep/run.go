@@ -121,7 +121,7 @@ func (cfg *RunConfig) train(
 		return nil, err
 	}
 	cfg.warnIfUnverified(r)
-	r.Version = cfg.Version // package simulate has no access to the binary's version
+	r.Version = cfg.Version // set here because package simulate does not know choir's version
 	run := report.Run{Experiment: cfg.Experiment, Result: r, Points: d.points}
 	picture, pictureErr := simulate.Picture(cfg.Experiment,
 		simulate.RunConfig{Seed: sim.Seed, Loader: cfg.Loader})

@@ -102,8 +102,9 @@ func (r *graphReader) recordUnmatchedStrings(f feature, keys []string) {
 	}
 }
 
-// recordUnmatchedNumbers is like recordUnmatched, for an encoder whose lookup keys are numbers. It
-// does nothing if those numbers are merely indices into the schema's list of categories.
+// recordUnmatchedNumbers records mismatches between a column's categories and an encoder's numeric
+// lookup keys (see recordUnmatched). It does nothing if the keys are merely indices into the
+// schema's list of categories.
 func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 	c := r.columns[f.column]
 	if len(keys) < 2 || c.Numbers == nil && !keysAreCategories(keys, f, c) {
@@ -117,9 +118,9 @@ func (r *graphReader) recordUnmatchedNumbers(f feature, keys []float64) {
 		func(key string) bool { return key == "NaN" })
 }
 
-// recordUnmatched records the mismatches between an encoder's lookup keys and a column's
-// categories: keys without a category, and categories without a key. Only the first report for each
-// column is kept.
+// recordUnmatched records an encoder's lookup keys that match no category of a column, and the
+// categories that match no key. It does nothing if mismatches have already been recorded for the
+// column.
 //
 // found[i] is the index of the key that matches category i. The last element of `found` is the
 // index of the key for missing values.

@@ -47,11 +47,11 @@ func (b *builder) network(last *layer) (Result, error) {
 	return r, nil
 }
 
-// freezeFormulas freezes the constants that feed a logarithm, a square root or a reciprocal, so
-// that training cannot change them.
+// freezeFormulas freezes the constants in the input of a logarithm, a square root or a reciprocal,
+// so that training cannot change them.
 //
-// It also replaces each group of layers that only reorders values with a single gather layer. It
-// skips this step if gather layers would raise the protocol version that the network requires.
+// It also simplifies groups of layers that merely reorder values: each group becomes one gather
+// layer. It skips this step if the network would then require a newer protocol version.
 func freezeFormulas(last *layer) {
 	layers, _ := topologicalOrder(last)
 	specs, seen := make([]nn.LayerSpec, len(layers)), map[*layer]bool{}
@@ -72,9 +72,11 @@ func freezeFormulas(last *layer) {
 }
 
 // freezeConstants freezes the scale layers that feed into l, because they hold the constants of a
-// formula. For example, training must not change the 1 in 1 - p, or make a normalisation's epsilon
-// negative. The search goes backwards from l, and stops at a sigmoid or at a layer with weights
-// that is not a scale layer.
+// formula. For example, training must not change the 1 in "1 - p", or make a normalisation's
+// epsilon negative.
+//
+// It searches backwards from l. It stops at a sigmoid, and at layers with weights (such as dense
+// layers), except scale layers.
 func (l *layer) freezeConstants(seen map[*layer]bool) {
 	if seen[l] || l.Activation == "sigmoid" || l.tensors != nil && l.Kind != "scale" {
 		return
@@ -170,8 +172,8 @@ func (b *builder) fuse(last *layer) []*layer {
 // fuseNext tries to merge the following layer into l, and reports whether it succeeded. Only
 // activation and scale layers can be merged.
 //
-// `room` limits the total work of the import. Merging a scale layer rewrites all of l's weights, so
-// it reduces *room by the number of weights.
+// *room is the remaining work budget of the model import. Merging a scale layer rewrites all of l's
+// weights, so fuseNext subtracts their number from the budget.
 func (l *layer) fuseNext(next *layer, room *int) bool {
 	if l.Activation != "" || !slices.Contains([]string{"dense", "conv", "scale"}, l.Kind) {
 		return false
@@ -196,7 +198,8 @@ func (l *layer) fuseNext(next *layer, room *int) bool {
 	return true
 }
 
-// isLastStep reports whether l selects the last step of a recurrent layer's flattened sequence.
+// isLastStep reports whether l extracts the last time step from a recurrent layer's output. It
+// looks for a "select" layer that follows a "flatten" layer.
 func (l *layer) isLastStep() bool {
 	if l.Kind != "select" || l.from[0].Kind != "flatten" || len(l.Spans) != 1 {
 		return false

@@ -70,7 +70,8 @@ func (f factorisation) backward(p *pass) {
 	p.biasGrad(0, 1, dout, len(dout))
 }
 
-// backwardScore adds the input gradients for the score of item i in example e.
+// backwardScore backpropagates the gradient d of item i's score in example e. It adds the result to
+// the gradients of the user vector and the item vector.
 func (f factorisation) backwardScore(p *pass, e, i int, d float32, user, item []float32) {
 	last := f.dim - 1
 	if p.din[0] != nil {

@@ -2,7 +2,8 @@ package onnx
 
 import "choir.example/internal/data/schemas"
 
-// number adds the operators that encode numeric column i, and returns the resulting features.
+// number adds the ONNX operators that turn numeric column i into features, and returns the name of
+// their output.
 func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	c, p := &s.Columns[i], schemas.PiecesOf(t, i)
 	if schemas.IsRaw(s) {
@@ -19,8 +20,9 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	if s.Inputs() != schemas.InputsPiecewise {
 		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, p)})
 	}
-	// Each segment of the piecewise-linear encoding gives one feature. The column can have
-	// additional features, such as the missing-value indicator. Give those a slope of 0.
+	// The piecewise-linear encoding produces one feature per segment. The column may have extra
+	// features, such as a missing-value indicator. Pad the slopes with zeros for those extra
+	// features.
 	width, ramps := schemas.WidthOf(s, c), len(p.Slopes)
 	padded := func(what string, v []float32) string {
 		return g.Floats(what, []int{width}, append(v[:len(v):len(v)], make([]float32, width-len(v))...))
@@ -31,8 +33,8 @@ func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	return g.Op("Where", []string{missing, instead, x})
 }
 
-// bin adds the operators that compute the 1-based bin number of x. This is the number of bin edges
-// that are not above x. Values below the first edge also fall into bin 1.
+// bin adds the operators that compute the 1-based bin number of x. The bin number is the count of
+// edges that are less than or equal to x. Values below the first edge also fall into bin 1.
 func (g *Graph) bin(x string, p *schemas.Pieces) string {
 	n := len(p.Edges)
 	above := g.CastFloat(g.Binary("Less", x, g.Floats("edges", []int{n}, p.Edges)))
@@ -69,9 +71,9 @@ func (g *Graph) optionalBoolean(s *schemas.Schema, t *schemas.Statistics, i int)
 	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(instead), x})
 }
 
-// boolean adds the operators that encode x, which is 0 or 1. If `binned` is true, the result is the
-// bin number x+1. Otherwise the result is a one-hot vector if `width` is 2, and x itself for any
-// other width.
+// boolean adds the ONNX operators that encode x, which is 0 or 1. If `binned` is true, the result
+// is the bin number x+1. Otherwise, if `width` is 2, the result is a one-hot vector. In all other
+// cases it is x itself.
 func (g *Graph) boolean(x string, width int, binned bool) string {
 	switch {
 	case binned:

@@ -15,14 +15,14 @@ const (
 // step returns the side length of an output tile.
 func (c Conv) step() int { return tileSide + 1 - c.Kernel }
 
-// outputs returns the number of output pixels along an axis, given the input's length on that axis.
-// The `tiles` method returns the number of tiles that cover those pixels.
+// outputs converts the input's height or width (`axis`) to the output's height or width, in pixels.
+// The `tiles` method gives the same output length in tiles, rounded up.
 func (c Conv) outputs(axis int) int { return axis + 2*c.Padding - c.Kernel + 1 }
 func (c Conv) tiles(axis int) int   { return (c.outputs(axis) + c.step() - 1) / c.step() }
 
-// WinogradIsFaster reports whether Winograd's algorithm supports the convolution and would be
-// faster. The algorithm saves multiplications, but has to read larger weights. For an image with
-// few tiles, the extra reading cancels out the saving.
+// WinogradIsFaster reports whether Winograd's algorithm supports the convolution and is faster than
+// computing it directly. The algorithm needs fewer multiplications, but its transformed weights are
+// larger and take longer to read. It is therefore faster only if the image has enough tiles.
 func (c Conv) WinogradIsFaster() bool {
 	return (c.Kernel == 3 || c.Kernel == 5) && c.tiles(c.Height)*c.tiles(c.Width) >= 32 &&
 		c.Channels%kernel.WinogradLanes == 0 && c.Filters%kernel.WinogradLanes == 0
@@ -63,9 +63,10 @@ func NewWinograd(c Conv, weights []float32) *Winograd {
 	return w
 }
 
-// factor returns an element of the filter transform matrix G, for the given interpolation point and
-// kernel position (tap). For the point p, the element is p^tap divided by the product of p's
-// differences from the other points. The last point is infinity.
+// factor returns one element of Winograd's filter transform matrix G. `point` is the index of an
+// interpolation point p, and `tap` is a position in the kernel. The element is p^tap divided by the
+// product of (p - q) over all other finite points q. The last point is infinity and is a special
+// case.
 func (c Conv) factor(point, tap int) float64 {
 	if point == tileSide-1 {
 		if tap == c.Kernel-1 {

@@ -61,7 +61,8 @@ func (a *neon) storeLanes(pointer string, first, n, bytes int) {
 	}
 }
 
-// laneList returns the assembler syntax for a list of n consecutive registers, starting at first.
+// laneList returns the assembler syntax for a list of n consecutive registers, starting at register
+// number `first`.
 func laneList(first, n int) string {
 	names := make([]string, n)
 	for i := range names {

@@ -23,9 +23,10 @@ import (
 type Encoders interface {
 	// Have reports whether the node has an encoder's file.
 	Have(digest string) bool
-	// IsWanted reports whether a job or a release needs an encoder.
+	// IsWanted reports whether any job or release needs the encoder with the given digest.
 	IsWanted(digest string) bool
-	// Acquire returns an encoder, which is valid until release is called.
+	// Acquire returns an encoder, which is valid until the caller calls the returned `release`
+	// function.
 	Acquire(ctx context.Context, digest string) (_ vectors.Encoder, release func(), _ error)
 }
 
@@ -67,7 +68,7 @@ func Want(
 }
 
 // needed returns the text columns for which `schema` requires vectors, each with its encoder. It
-// omits columns whose texts are not stored, according to the table's schema (own).
+// omits columns whose texts the table does not store. `own` is the table's schema.
 func needed(own, schema *schemas.Schema) []vectorcache.Encoding {
 	return slices.DeleteFunc(vectorcache.Encodings(schema),
 		func(e vectorcache.Encoding) bool { return !hasTexts(own, e) })
@@ -78,16 +79,17 @@ func hasTexts(own *schemas.Schema, e vectorcache.Encoding) bool {
 		func(c schemas.Column) bool { return c.Name == e.Column && c.KeepsText() })
 }
 
-// IsWanted reports whether a table is configured to cache all vectors that a schema needs. If so,
-// Run computes them.
+// IsWanted reports whether a table is configured to cache all text vectors that a schema needs.
+// Worker.Run computes such vectors in the background.
 func IsWanted(table *store.Store, schema *schemas.Schema) bool {
 	cached := table.Encodings()
 	return !slices.ContainsFunc(needed(table.Schema(), schema),
 		func(e vectorcache.Encoding) bool { return !slices.ContainsFunc(cached, e.Same) })
 }
 
-// SmallBacklog is the largest number of unencoded rows that a task always finishes encoding, even
-// if it exceeds its timeout. If more rows remain, the task may give up.
+// SmallBacklog limits the rows that are encoded regardless of a task's timeout. If at most this
+// many rows still need text vectors, the task encodes them all. If more remain, the task may give
+// up.
 const SmallBacklog = 2048
 
 // Remaining returns the number of rows that are still to be encoded for a schema.

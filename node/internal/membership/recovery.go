@@ -13,7 +13,7 @@ var errNotPinned = errors.New("no coordinator has a root certificate and roster 
 
 // recoverTrust replaces the node's roster or root certificates if their files are lost. It fetches
 // them from a coordinator and accepts them only if they match the join token. The token must be
-// valid and not previously used by this node, because an old token may name coordinators that have
+// valid, and the node must not have used it before. An old token may name coordinators that have
 // since been removed.
 func (d *discovery) recoverTrust(ctx context.Context, isNew bool) error {
 	if !isNew {

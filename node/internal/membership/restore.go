@@ -15,8 +15,8 @@ import (
 
 // findRestored checks whether the federation was restored from a backup. It asks the coordinators
 // at the given addresses for a restore record signed with the root key, and accepts a valid record.
-// This separate request is needed for coordinators that use protocol version 2, which do not send a
-// chain of rosters.
+// The node must ask explicitly because coordinators with protocol version 2 do not send a chain of
+// rosters.
 func (m *Member) findRestored(ctx context.Context, addresses []string) {
 	ask := func(ctx context.Context, address string) transport.Restoration {
 		// The error can be ignored. A failed request returns an empty record, which the loop below
@@ -30,9 +30,9 @@ func (m *Member) findRestored(ctx context.Context, addresses []string) {
 		}
 		err := m.id.Roster.Restore(answer.Record, answer.By, m.id, m.deps.Now())
 		if later, ok := errors.AsType[*identity.LaterRestoreError](err); ok {
-			// The node has already accepted a restore from another coordinator, with the same or a
-			// higher restore number. Send that number to this coordinator, so that the operator
-			// sees the conflict.
+			// Restores from backups are numbered. The node has already accepted a different
+			// restore, whose number is at least as high as this one's. Send the accepted number to
+			// this coordinator, so that the operator sees the conflict.
 			_, _ = m.client.RestorationAt(ctx, answer.Address, later.Followed)
 		}
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// KnownRoster returns the newest roster version that the node has accepted or rejected.
-// Coordinators need to send only newer rosters.
+// KnownRoster returns the highest roster version that the node has seen, whether it accepted that
+// roster or rejected it. Coordinators only have to send rosters with a higher version.
 func (m *Member) KnownRoster() uint64 { return max(m.id.Roster.Version(), m.declinedRoster) }
 
 // Err returns the reason why the node rejected the coordinators' latest roster, or nil if it did
@@ -24,9 +24,9 @@ func (m *Member) Err() *refusal.Error {
 	return m.refusal.Load()
 }
 
-// IsStranded reports whether the node may be cut off from its federation. That is the case if it
-// has rejected the latest roster and has also reached a coordinator that its own roster does not
-// list.
+// IsStranded reports whether the node may be cut off from its federation. This requires two things:
+// the node has rejected the latest roster, and it has met a coordinator that is missing from the
+// roster it still uses.
 func (m *Member) IsStranded() bool { return m.Err() != nil && m.id.Roster.SawUnlisted.Load() }
 
 // UpdateRoster adopts a newer roster from a poll response. If the roster cannot be verified
@@ -51,7 +51,8 @@ func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
 		m.Discover(ctx, m.client.Addresses())
 	}
 	if m.id.Roster.Version() == was {
-		// The decoding error can be ignored. If the roster is malformed, err already reports that.
+		// Ignore the decoding error. If the roster is malformed, `err` from Roster.Update above
+		// already says so.
 		offered, _ := audit.DecodeRoster(reply.Roster)
 		m.declinedRoster = offered.Version
 		m.refuseRoster(err)

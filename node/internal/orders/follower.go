@@ -24,7 +24,7 @@ const (
 	// resendAfter is the delay before the node resends a confirmation that is still missing from
 	// the audit log.
 	resendAfter = 20 * time.Second
-	// inquiryInterval is the minimum time between two requests for orders that Inquire triggers.
+	// inquiryInterval limits how often Follower.Inquire makes the node ask for new orders.
 	inquiryInterval      = time.Hour
 	maxConfirmationBatch = 256 // maximum confirmations per request
 )
@@ -74,7 +74,7 @@ type Follower struct {
 	// their signature or has no handler for them.
 	refused  []uint64
 	inquired time.Time // when Inquire last triggered a request
-	// inquire makes Run send a request for orders even if no poll has announced a new one.
+	// If `inquire` is true, Run asks for orders even though no poll has announced a new one.
 	inquire bool
 	polled  bool // true once at least one poll has succeeded
 	behind  bool // true while lost orders must be fetched again; see Behind
@@ -209,9 +209,9 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	defer f.mu.Unlock()
 	req = &choirv1.SyncOrdersRequest{Known: f.known()}
 	for _, e := range f.verified.entries {
-		// e.Gaps lists the reasons why the erasure may be incomplete. The signed confirmation may
-		// lack them, because older coordinators do not support that field. Sign it again, in case
-		// the coordinators have been upgraded.
+		// The signed confirmation (e.Answer) should include e.Gaps, the reasons why the erasure may
+		// be incomplete. They are left out while the coordinators are too old to support them. Sign
+		// the confirmation again, in case the coordinators have since been upgraded.
 		if e.Answer != nil && e.Answer.Gaps != e.Gaps {
 			f.signOutcome(e, e.Answer.Outcome)
 		}
@@ -228,8 +228,8 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	return req, repeats
 }
 
-// known returns the numbers of the orders that the node does not need to fetch again, in ascending
-// order. f.mu must be held.
+// known returns, in ascending order, the numbers of the erasure and recall orders that the node
+// need not fetch again. f.mu must be held.
 func (f *Follower) known() []uint64 {
 	numbers := slices.Clone(f.refused)
 	for _, e := range f.verified.entries {

@@ -70,8 +70,8 @@ func (p Dir) Write(name string, offset int, b []byte) bool {
 	return true
 }
 
-// LinkOrWrite stores body in the named file. If the other directory (from) already has a file of
-// that name, LinkOrWrite creates a hard link instead of writing a copy.
+// LinkOrWrite stores `body` in the named file. If the directory `from` already has a file of that
+// name, LinkOrWrite creates a hard link to that file instead of writing a copy.
 func (p Dir) LinkOrWrite(name string, body []byte, from Dir) {
 	p.Remove(name)
 	if from.dir == "" || os.MkdirAll(p.dir, 0o700) != nil ||
@@ -112,7 +112,7 @@ func (p Dir) Peek(name string) (body []byte, damage int) {
 	}
 	file, _ := os.ReadFile(path)
 	// To avoid a second buffer, decrypt each segment in place and move its plaintext to the front
-	// of the same buffer. body is the plaintext so far, and rest is the part that is still
+	// of the buffer. `body` is the plaintext so far, and `rest` is the part that is still
 	// encrypted.
 	rest, body := file, file[:0]
 	for len(rest) >= 4 && uint64(binary.BigEndian.Uint32(rest)) <= uint64(len(rest)-4) {

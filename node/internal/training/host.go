@@ -26,9 +26,9 @@ type Host interface {
 	Return()
 }
 
-// Tensors is a callback through which a simulation controls a node's training in a round. It
-// returns the number of epochs to train, or 0 to use the job's setting. To make the node decline
-// the task, it returns a non-empty reason in `absent`.
+// Tensors is the type of a callback with which a simulation controls a node's training in a round.
+// The callback returns the number of epochs to train, or 0 to use the job's setting. To make the
+// node decline the task, it returns a non-empty reason in `absent`.
 type Tensors func(job string, round uint64) (epochs int, absent string)
 
 // localHost is the Host of a node that is not simulated, and therefore has a training workspace

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	// MembershipRetry is the initial delay before a node whose polls keep failing asks again
-	// whether it has been revoked.
+	// While its polls keep failing, a node repeatedly asks the coordinators whether it has been
+	// revoked. MembershipRetry is the initial delay between those calls.
 	MembershipRetry = 30 * time.Second
-	// membershipTimeout is the timeout of the first call in which a node asks whether it has been
-	// revoked, after its polls start failing. The polls may be failing only because the
-	// coordinators are electing a leader, so the timeout is short to avoid delaying the node.
+	// When its polls start failing, a node asks the coordinators whether it has been revoked.
+	// membershipTimeout is the timeout of the first such call. It is short to avoid delaying the
+	// node, because the coordinators may just be electing a leader.
 	membershipTimeout = time.Second
 	// ExcludedPollInterval is the minimum interval between a node's polls if the node has been
 	// revoked. It also applies if the node has rejected the coordinators' new roster and so cannot
@@ -77,8 +77,8 @@ func (c *reachability) hasFailed() bool {
 	return c.lastErr != nil
 }
 
-// resetBackoff is called when the coordinators change. After the next failed poll, the node then
-// asks without delay whether it has been revoked.
+// resetBackoff clears the delay before the node next asks whether it has been revoked, so that it
+// asks as soon as a poll fails. It is called when the coordinators change.
 func (c *reachability) resetBackoff() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,11 +123,12 @@ func (c *reachability) check() error {
 		"node with --join-file and a new token", c.lastErr)
 }
 
-// handleUnreachable records that a poll failed at all coordinators. It may then ask them whether
-// the node has been revoked, because a failed TLS handshake does not show that.
+// handleUnreachable records that a poll failed at all coordinators. The cause could be that the
+// node has been revoked, but a failed TLS handshake gives no reason. handleUnreachable may
+// therefore ask the coordinators whether that is the case.
 //
 // It delays the next poll if the node is revoked, or has rejected the coordinators' new roster (see
-// PollFailure.IsStranded). Each poll of such a node costs a handshake with every coordinator.
+// PollFailure.IsStranded). Each poll by such a node wastes a handshake with every coordinator.
 func (c *Client) handleUnreachable(ctx context.Context, why error) {
 	if timeout := c.reachability.recordFailure(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()
@@ -148,10 +149,11 @@ func (c *Client) handleUnreachable(ctx context.Context, why error) {
 	}
 }
 
-// CheckExclusion asks all coordinators concurrently whether the node has been revoked or its
-// enrolment was lost in a restore. It connects without a client certificate. It returns the
-// matching error, or nil if no coordinator reports either. One coordinator's report of a revocation
-// is sufficient, because a revocation in the log is permanent.
+// CheckExclusion asks all coordinators concurrently whether the node has been revoked, or its
+// enrolment was lost in a restore from a backup. It returns errRevoked or ErrEnrolmentLost
+// accordingly, or nil if no coordinator reports either. It connects without a client certificate.
+//
+// Revocations are permanent, so it is enough that one coordinator reports one.
 func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout(timeout))
 	defer cancel()
@@ -159,7 +161,8 @@ func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why
 	req := &choirv1.MembershipRequest{Chain: chain,
 		Signature: seal.ProveMembership(c.id.Key, chain[0])}
 	ask := func(ctx context.Context, address string) *choirv1.MembershipReply {
-		// Ignore the error. A nil reply is treated as if the coordinator had not excluded the node.
+		// Ignore the error. A coordinator that does not reply gives no evidence that the node was
+		// revoked or that its enrolment was lost.
 		reply, _ := c.membershipAt(ctx, address, req)
 		return reply
 	}

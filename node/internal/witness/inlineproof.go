@@ -38,9 +38,9 @@ func WithReply(
 	return context.WithValue(ctx, inlineProofKey{}, inlineProof{req, reply})
 }
 
-// proveHead obtains a consistency proof and passes it to the take callback. It first tries the
-// proof that WithReply stored in ctx, provided that it was requested for the same log head. If
-// there is no such proof or the callback rejects it, proveHead requests one from the coordinators.
+// proveHead obtains a consistency proof and passes it to the `take` callback. If WithReply stored a
+// proof for the same log head in ctx, proveHead tries that proof first. If there is none or the
+// callback rejects it, proveHead requests one from the coordinators.
 func (w *Witness) proveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {

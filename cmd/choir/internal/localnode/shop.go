@@ -94,9 +94,11 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	return nil
 }
 
-// selectableShops returns the shops if there are several and no flag has selected one. It also has
-// a side effect: if --node is an alias, such as the name of a shop's file, the alias is replaced by
-// the node name.
+// selectableShops returns the shops if there are several and no flag has selected one. Otherwise it
+// returns nil.
+//
+// As a side effect, it resolves an alias in n.Node to the node's real name. An alias can be the
+// name of a shop's file, for example.
 func (n *Flag) selectableShops() []shopsfile.Shop {
 	// The error can be ignored here, because it occurs again when a command reads the node's
 	// configuration.
@@ -121,9 +123,9 @@ func (n *Flag) selectShop(t *cli.Terminal, shop string) {
 	fmt.Fprintf(t.Err, "choir: using node %s; select another with --node NAME\n", shop)
 }
 
-// fileStem returns the name of a shop's file without extensions. The result may contain characters
-// that are not allowed in node names. If the shop shares its file with other shops, fileStem
-// returns the first value of the shop's row filter instead.
+// fileStem returns the name of a shop's data file without extensions. If several shops share one
+// file, each selects its rows with a filter, and fileStem returns the first value in that filter.
+// The result may contain characters that are not allowed in node names.
 func fileStem(s shopsfile.Shop) string {
 	if s.Rows != nil {
 		return s.Rows.Values[0]
@@ -140,8 +142,8 @@ func namesOf(shops []shopsfile.Shop) string {
 	return strings.Join(names, ", ")
 }
 
-// Shop returns the selected shop. It returns false outside a choir up directory, or if there is an
-// error, which ReadConfig reports.
+// Shop returns the selected shop. It returns false outside a `choir up` directory. It also returns
+// false on an error; call ReadConfig to get that error.
 func (n Flag) Shop() (shopsfile.Shop, bool) {
 	_, shops, _ := n.shops()
 	for _, s := range shops {
@@ -226,9 +228,9 @@ func shopOf(file string, shops []shopsfile.Shop) string {
 	return named[0]
 }
 
-// shopsInFileName returns the names of the shops that a file name mentions. The callback `word`
-// returns the text to search for, given a shop. If one match is part of a longer match, such as
-// "north" in "north-east", only the longer match counts.
+// shopsInFileName returns the names of the shops that a file name mentions. For each shop, it
+// searches the file name for the text that the `word` callback returns. If one match is part of a
+// longer match, such as "north" in "north-east", only the longer match counts.
 func shopsInFileName(
 	file string, shops []shopsfile.Shop, word func(shopsfile.Shop) string,
 ) []string {

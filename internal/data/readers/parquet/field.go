@@ -20,7 +20,7 @@ type field struct {
 	leaves  int  // number of leaves
 	nested  bool // true for a group that is not a list
 	depth   int  // number of schema elements on the path from the field to its last leaf
-	lists   int  // number of repeated elements on the path to the last leaf
+	lists   int  // number of repeated (list) elements between the field and its last leaf, inclusive
 	defined int  // definition level of a non-null value
 	element *format.SchemaElement
 	width   int // bytes per value; 0 for booleans and strings
@@ -61,7 +61,8 @@ func isList(e *format.SchemaElement) bool {
 	return list || e.ConvertedType.Valid && e.ConvertedType.V == deprecated.List
 }
 
-// walk records a schema element and its descendants in f, and returns the remaining elements.
+// walk reads the first element of a Parquet schema and that element's descendants, and records them
+// in f. It returns the remaining elements.
 func (f *field) walk(
 	schema []format.SchemaElement, depth, lists, defined int,
 ) (rest []format.SchemaElement, err error) {

@@ -21,15 +21,17 @@ type Config struct {
 	// Separator is ',', ';', '|' or '\t'. If it is 0, the parser tries each one on the header, and
 	// picks the one that yields the most column names from the schema.
 	Separator rune
-	// DecimalComma means that numbers are written as 1,5. It is like setting Numbers to "1249,5",
-	// but more lenient: a file that seems to use another format causes only a warning.
+	// DecimalComma means that numbers use a decimal comma, as in "1,5". It is like setting the
+	// Numbers field to "1249,5", but more lenient: a file that seems to use another format causes
+	// only a warning.
 	DecimalComma bool
 	// SkipBad is the maximum number of invalid rows to skip. If there are more, the whole file is
 	// rejected.
 	SkipBad int
 
-	// Numbers is the number format, given as the way the file would write 1249.5, such as
-	// "1.249,5". If it is empty, numbers must use a decimal point or be otherwise unambiguous.
+	// Numbers gives the number format by example: it is the number 1249.5 as the file would write
+	// it, such as "1.249,5". If Numbers is empty, the file's numbers must use a decimal point or be
+	// otherwise unambiguous.
 	Numbers string `json:",omitempty"`
 	// Dates is the field order in dates such as 03/04/2026: "day-first" or "month-first". If it is
 	// empty, the order is inferred from an unambiguous date such as 21/04/2026, which must occur
@@ -63,8 +65,8 @@ type Config struct {
 	// Unlabelled allows rows without a label, and files without the label column. A missing label
 	// is NaN.
 	Unlabelled bool `json:"-"`
-	// Batch means that the input is a small batch of JSON events rather than a full export. It is
-	// then not an error if none of the events has the column that identifies a row's owner.
+	// Batch means that the input is a small batch of JSON events rather than a full export. In such
+	// a batch, the column that identifies a row's owner may be absent from every event.
 	Batch bool `json:"-"`
 	// Room, if not nil, limits the memory and temporary disk space used to read Parquet files,
 	// workbooks and images.
@@ -72,24 +74,24 @@ type Config struct {
 	// Zoneless, if not nil, points to a flag that the parser sets before it delivers each row. The
 	// flag is true if the time zone of that row's time is not known for certain.
 	Zoneless *bool `json:"-"`
-	// Place, if not nil, receives a function when the input is a directory of Parquet files. Lines
-	// are then numbered consecutively across the files. The function converts such a line number to
-	// a file name and a line within that file.
+	// Place is an optional output that is set if the input is a directory of Parquet files. Lines
+	// are numbered consecutively across those files. The parser stores in *Place a function that
+	// converts such a line number to a file name and a line within that file.
 	Place *func(line int) (part string, own int) `json:"-"`
 	// Earlier holds the format options saved from earlier imports into the same table, or nil if
 	// format options are not saved.
 	Earlier *dialects.Dialect `json:"-"`
-	// SetsZone allows the file's time zone to replace the schema's, except that UTC never replaces
-	// another zone. The file's time zone comes from the Zone field or from the file's metadata. See
-	// Skipped.Zone.
+	// SetsZone allows the file's time zone to replace the schema's time zone, but a zone is never
+	// replaced by UTC. The file's time zone comes from the Zone field or from the file's metadata.
+	// See also Skipped.Zone.
 	SetsZone bool `json:"-"`
 
 	// Bad, if not nil, receives every invalid row with all of its errors. The file is then read to
 	// the end before it is rejected for having too many invalid rows.
 	Bad validate.BadRows `json:"-"`
-	// Growth extends the schema with new values from the file, such as new categories, if the
-	// schema has Grow set. It must have been created from the schema that is being read. The parsed
-	// rows conform to the extended schema. If Growth is nil, rows with new values are invalid.
+	// Growth adds new values from the file, such as new categories, to a schema that has Grow set.
+	// The parsed rows then conform to the extended schema. Growth must have been created from the
+	// schema that is used to read the file. If Growth is nil, rows with new values are invalid.
 	Growth *growth.Growth `json:"-"`
 
 	images fs.FS // contains the image files that rows refer to by path; may be nil

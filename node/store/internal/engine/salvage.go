@@ -27,9 +27,9 @@ var errNewer = errors.New(newerVersionHint)
 // ErrUnsalvageable matches the error that Salvage returns if too little of a table is readable.
 var ErrUnsalvageable = errors.New("the table cannot be salvaged")
 
-// Salvaged is a new file that holds the readable contents of a damaged file. The caller repairs the
-// database in the DB field, calls Finish, and renames the file at DB.Path to FileName. The caller
-// must always call Discard.
+// Salvaged is a new database file that holds the readable contents of a damaged file. The caller
+// repairs the new database (the DB field) and calls Finish. It then replaces the damaged file by
+// renaming DB.Path to FileName. The caller must always call Discard.
 type Salvaged struct {
 	DB *DB
 
@@ -198,8 +198,9 @@ func (s *Salvaged) findState() error {
 	return nil
 }
 
-// fitsItsSchema reports whether the recovered schema has all the columns that the blocks store. If
-// it does not, the schema is an outdated version. Blocks whose row layout is unknown are ignored.
+// fitsItsSchema reports whether the recovered schema has every column that is stored in the table's
+// blocks. A missing column means that the schema is outdated. Blocks with an unknown row layout are
+// ignored.
 func (st *State) fitsItsSchema() bool {
 	return !slices.ContainsFunc(st.Blocks, func(b *Block) bool {
 		older := st.value(shapeName(b.ShapeID))
@@ -357,8 +358,8 @@ func (tx *Tx) AdoptSchema(s *Salvaged) error {
 }
 
 // countLost adds to s.Lost the rows that were lost because the journal was damaged. `later` holds
-// the readable journal records that follow the damage. The lost rows are those that these records
-// count but the recovered state st does not.
+// the readable journal records that follow the damage. For each import, countLost subtracts the row
+// count in the recovered state (st) from the latest row count in those records.
 func (s *Salvaged) countLost(st *State, later []*delta) {
 	var counted []string
 	for _, d := range slices.Backward(later) {

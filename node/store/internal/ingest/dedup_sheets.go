@@ -83,7 +83,7 @@ type sharedRows struct {
 	// `unsure` counts the sheet's rows that equal stored rows, but possibly by coincidence. They
 	// are not treated as duplicates.
 	unsure   int
-	disjoint []*engine.ImportRecord // imports that seem to have rows that the sheet lacks
+	disjoint []*engine.ImportRecord // earlier imports with rows that seem to be missing from the sheet
 	// `damaged` is an earlier import, possibly of this same sheet, that has lost rows because its
 	// stored data is corrupt. It is nil if there is none.
 	damaged *engine.ImportRecord
@@ -126,10 +126,10 @@ func (f *fileWriter) findShared(
 	return s, nil
 }
 
-// shares reports whether this sheet's rows that match another import of the workbook are real
-// duplicates. They are if the matches are unlikely to be a coincidence, or if this sheet's earlier
-// import (`old`) already skipped rows as duplicates. The result is always false if the user allows
-// overlaps.
+// shares reports whether the rows that this sheet has in common with the import `other` are real
+// duplicates. They count as duplicates if the match is unlikely to be a coincidence. They also do
+// if an earlier import of this sheet (`old`) skipped rows as duplicates. The result is always false
+// if the user allows overlaps.
 func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, left int) bool {
 	if v.Equal == 0 || f.src.Overlap == OverlapAllow {
 		return false
@@ -189,10 +189,10 @@ func (f *fileWriter) mergeSheet(
 	return added, nil, err
 }
 
-// repeatsCommand reports whether the user seems to be repeating an import that an older version of
-// choir made without recording the sheet. That is the case if no format options are given and the
-// sheet appears to be the same. Some rows may still differ, because the older version did not fill
-// in merged cells.
+// repeatsCommand reports whether the user seems to be repeating an import that was made by an older
+// version of choir. Older versions did not record which sheet they read. An import counts as a
+// repeat if the user gave no format options and the sheet resembles the one imported earlier. Some
+// rows may still differ, because older versions did not fill in merged cells.
 func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	if f.src.readSettings().Settings != "" || s.damaged != nil || len(s.holders) != 1 ||
 		s.holders[0].Sheet != "" {
@@ -201,8 +201,8 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	old := s.holders[0]
 	asLong := f.file.rows == old.Rows || f.file.rows == old.Rows+old.Skipped
 	if !asLong || done.Added > 0 && !f.missesRowsOf(old, s.count) ||
-		// The user named a sheet explicitly. It may differ from the sheet imported earlier, even
-		// though it has the same values.
+		// The user named a sheet explicitly. It may not be the sheet that was imported earlier,
+		// even though the two have equal values.
 		done.Added == 0 && f.src.CSV.Sheet != "" {
 		return false
 	}
@@ -236,8 +236,8 @@ func (f *fileWriter) backfillSharedOwners(
 	return named, nil
 }
 
-// warnSharedRows warns that rows were skipped as duplicates of another sheet. The only evidence is
-// that their values are equal, so they may be distinct rows.
+// warnSharedRows warns that rows were skipped because another sheet has rows with equal values. The
+// skipped rows may not be real duplicates, because distinct rows can have equal values.
 func (f *fileWriter) warnSharedRows(s *sharedRows) {
 	if s.foreign == 0 {
 		return
@@ -256,11 +256,11 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 }
 
 // checkKeyedSheet runs after a sheet's first import into a table that has a key column. It looks
-// for rows that may now be stored twice because their keys were parsed differently (see
-// checkDisjoint).
+// for rows that may now be stored twice, because an earlier import parsed their keys differently
+// (see checkDisjoint).
 //
-// It returns an earlier import of the workbook whose sheet is unknown, and which may therefore be
-// of this same sheet. It returns nil if there is none.
+// If an earlier import of the workbook did not record its sheet, it may have read this same sheet.
+// checkKeyedSheet returns such an import, or nil if there is none.
 func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportRecord, err error) {
 	var apart []*engine.ImportRecord
 	for _, r := range f.workbookImports() {
@@ -283,13 +283,13 @@ func (f *fileWriter) keysDependOnFormat() bool {
 	})
 }
 
-// checkDisjoint guards against storing a workbook's rows twice. `apart` lists the earlier imports
-// of the workbook that have rows with no match in the new sheet. If the sheet was read with
-// different format options, those rows may be duplicates after all, so checkDisjoint prints a
+// checkDisjoint guards against storing a workbook's rows twice. `apart` lists earlier imports of
+// the workbook with rows that match nothing in the new sheet. If the format options have changed,
+// the new sheet may contain those rows but parse them differently, so checkDisjoint prints a
 // warning.
 //
-// It returns an error instead if `strict` is true, one of the imports did not record its sheet, and
-// the user has not allowed overlaps.
+// If `strict` is true and one of those imports did not record its sheet, checkDisjoint returns an
+// error instead, unless the user allows overlaps.
 func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {

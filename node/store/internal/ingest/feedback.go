@@ -20,7 +20,7 @@ var ErrAnswered = errors.New("the outcome of this prediction is already known")
 
 // Outcome is the ground truth for one row of a prediction request.
 type Outcome struct {
-	ID string // identifies the prediction and the row within it
+	ID string // identifies the prediction request and the row within that request
 	// Rows holds the row with its label. If the outcome is a set of items (a basket), it holds one
 	// copy of the row per item, and only the labels differ.
 	Rows   []schemas.Row
@@ -38,7 +38,7 @@ type Outcome struct {
 // Taken describes the changes made by GrowByOutcomes.
 type Taken struct {
 	Added     [][]schemas.Row // the rows that were added for each outcome, as stored
-	Given     [][]int         // for each row in `Added`, its index in its Outcome.Rows
+	Given     [][]int         // for each row in `Added`, its original index in Outcome.Rows
 	Corrected int             // number of rows that were relabelled or removed
 	// Before holds the old rows of the outcomes that the call changed, and After holds their new
 	// rows. Both include all rows of those outcomes.
@@ -48,9 +48,9 @@ type Taken struct {
 	Expired, Blocked int
 
 	Grown growth.Grown // what the rows added to the table's schema
-	// Schema is the schema of the rows in the fields `Added`, `Before` and `After`. It is set only
-	// if the rows extended the table's schema, or were converted because the table had lost a
-	// category.
+	// Schema is the schema of the rows in the fields `Added`, `Before` and `After`. It is set in
+	// only two cases: the rows extended the table's schema, or they had to be converted because a
+	// category had been removed from the table.
 	Schema *schemas.Schema
 }
 
@@ -101,9 +101,9 @@ type feedbackRow struct {
 	meta  engine.Meta
 }
 
-// itemKey returns the key that identifies row i of an outcome in the feedback index, counting from
-// 0. An outcome has several rows if it is a set of items. The key uses the item's position rather
-// than its name, because these keys are not encrypted.
+// itemKey returns the feedback index key for row i of an outcome, where i starts at 0. An outcome
+// that is a set of items has one row per item. Index keys are not encrypted, so the key is derived
+// from the item's position and not from its name.
 func itemKey(id string, i int) engine.FeedbackKey {
 	if i > 0 {
 		id = fmt.Sprintf("%s#%d", id, i+1)
@@ -177,9 +177,10 @@ func planOutcomes(tx *table.Tx, plan *feedbackPlan, outcomes []Outcome, replace 
 	return nil
 }
 
-// noteGiven records in p.Given the position that each added row had in the most recently planned
-// outcome. It finds the positions by matching labels against `admitted`, which holds the outcome's
-// rows after conversion to the table's schema. The unconverted rows would not work, because
+// noteGiven updates p.Given for the outcome that was planned last. For each row that the plan adds,
+// it records the index of the row with the same label in `admitted`.
+//
+// `admitted` must hold the outcome's rows after conversion to the table's schema, because
 // conversion may renumber the label's categories.
 func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	var given []int
@@ -191,7 +192,8 @@ func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	p.Given = append(p.Given, given)
 }
 
-// check returns an error if the outcome cannot be stored. It adds the outcome's ID to the seen set.
+// check returns an error if the outcome cannot be stored. It adds the outcome's ID to `seen`, to
+// detect duplicates.
 func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	switch {
 	case o.ID == "":
@@ -231,7 +233,8 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	at, meta := p.schema.LabelPlace(), engine.Meta{}
 	var inputs schemas.Row
 	var labels []float64
-	// The outcome has no rows left if all of its keys already belong to other rows of the table.
+	// o.Rows is empty if every row was dropped because the table already has another row with the
+	// same key.
 	if len(o.Rows) > 0 {
 		inputs = o.Rows[0]
 	}
@@ -322,8 +325,9 @@ func writeFeedback(tx *table.Tx, p *feedbackPlan, at time.Time) error {
 	return tx.Commit()
 }
 
-// write appends a feedback row if it is new. It adds both new and corrected rows to the table's key
-// index. A corrected row needs indexing because its label may be one of the key columns.
+// write appends a feedback row to the table if the row is new. It then adds the row to the table's
+// key index, even if the row is only a correction. The label may be a key column, so correcting the
+// label can change the row's key.
 func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 	if a.row == nil {
 		return nil
@@ -341,7 +345,8 @@ func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 	return p.keys.note(a.row, a.place, a.meta.FirstSeen)
 }
 
-// correctFeedback replaces and removes rows of a block by their feedback keys.
+// correctFeedback rewrites a block with corrected feedback rows. `edit` maps the feedback key of
+// each affected row to its replacement. If a replacement has a nil row, the stored row is removed.
 func correctFeedback(
 	tx *table.Tx, place uint64, edit map[engine.FeedbackKey]feedbackRow, rows *engine.Rows,
 ) error {
@@ -375,8 +380,8 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 	o.Rows = slices.Clone(o.Rows)
 	for i := range o.Rows {
 		o.Rows[i] = slices.Clone(o.Rows[i])
-		// The result is the same for every row of the outcome, because the rows differ only in
-		// their labels.
+		// Admit gives the same result for all rows of an outcome, because they differ only in their
+		// labels.
 		admitted = gate.Admit(o.Rows[i], o.timing())
 	}
 	return admitted
@@ -394,9 +399,9 @@ func feedbackAppender(tx *table.Tx) (a *engine.Appender) {
 	return a
 }
 
-// usualShares returns the split proportions to use for feedback rows, which are the proportions
-// that most of the table's imports use. It considers only imports whose proportions include both
-// training and validation rows. On a tie, the proportions of the later import are used.
+// usualShares returns the proportions in which feedback rows are divided into training, validation
+// and test rows. It picks the most common proportions among the table's imports, and prefers the
+// later import on a tie. It ignores imports whose training or validation proportion is 0.
 func usualShares(st *engine.State) engine.Shares {
 	usual, uses := engine.DefaultShares(), map[engine.Shares]int{}
 	for _, r := range st.Imports {
@@ -406,8 +411,8 @@ func usualShares(st *engine.State) engine.Shares {
 			if uses[s]++; uses[s] >= uses[usual] {
 				usual = s
 			}
-		// No other suitable import has been found, so keep the proportions that the feedback import
-		// already uses.
+		// r is the import that holds feedback. No ordinary import has supplied usable proportions
+		// so far, so keep those of r.
 		case len(uses) == 0:
 			usual = s
 		}

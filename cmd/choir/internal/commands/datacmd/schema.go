@@ -102,8 +102,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			"set one with choir data schema FILE or choir data import --schema FILE")
 	}
 	noRows := func(func(schemas.Row)) error { return nil }
-	// Remove the placeholders that a stored schema has in place of deleted category values, so that
-	// they are not shown. ToShare does only that if it is given the same schema twice.
+	// A stored schema has placeholders for deleted category values, and these should not be shown.
+	// Calling ToShare with the same schema twice removes them and changes nothing else.
 	if schema, err = infer.ToShare(schema, schema, noRows); err != nil {
 		return err
 	}

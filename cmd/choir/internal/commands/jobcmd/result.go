@@ -91,9 +91,11 @@ func (v *jobView) qualityText() (lines []string) {
 }
 
 // bestRound returns the training round that produced the best model, and that model's primary
-// metric. It returns 0 if no model was evaluated. Each round evaluates the model of the previous
-// round. A masked round is considered only if it evaluated the same number of rows as the release
-// did, because metrics from different sets of nodes are not comparable.
+// metric. It returns 0 if no model was evaluated.
+//
+// A model's metrics are measured in the round after the one that produced it. Metrics from
+// different sets of nodes are not comparable. bestRound therefore skips a masked round whose
+// metrics cover a different number of rows from the release's metrics.
 func (v *jobView) bestRound() (round uint64, best *choirv1.Figure) {
 	made := uint64(0)
 	for _, r := range v.Rounds {

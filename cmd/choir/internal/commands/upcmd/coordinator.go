@@ -78,8 +78,8 @@ func (d *deployment) startCoordinator(ctx context.Context, address, at string) e
 	return d.saveState()
 }
 
-// listenAsCoordinator opens the coordinator's port. If the port is in use, it picks a free one, but
-// only if the federation has never been opened to other machines.
+// listenAsCoordinator opens the coordinator's port. If the port is in use and the federation has
+// never been opened to other machines, it picks a free port instead.
 func (d *deployment) listenAsCoordinator(cfg *coordinator.Config) (net.Listener, error) {
 	if !d.state.Opened && cfg.Listen == "" {
 		l, moved, err := listen(cfg.Address)
@@ -135,8 +135,8 @@ func (d *deployment) finishAddressChange(
 	}
 	opened := d.state.Opened
 	d.state.Opened = before.Opened
-	// Save the state before waiting for the federation, because nodes may learn the coordinator's
-	// new address from now on.
+	// Nodes may learn the coordinator's new address at any moment from now on. Save the
+	// deployment's state first, and only then wait for the coordinators to respond.
 	if err := d.saveState(); err != nil {
 		return err
 	}
@@ -145,8 +145,8 @@ func (d *deployment) finishAddressChange(
 		return err
 	}
 	// A coordinator refuses to start at a new address if the federation has other coordinators.
-	// That failure can go unnoticed if one of the others has responded to operatorClient, so repeat
-	// the check here.
+	// operatorClient may have succeeded anyway, by reaching one of the others. So check for this
+	// case here too.
 	if len(f.Addresses) > 1 && cfg.Address != was {
 		return fmt.Errorf("coordinator %s cannot move to %s; the address can change only if the "+
 			"federation has a single coordinator", cfg.Name, cfg.Address)
@@ -202,9 +202,9 @@ func (d *deployment) operatorClient(ctx context.Context) (*client.Federation, er
 	}
 }
 
-// isReady reports whether the federation has recorded the coordinator's current address. A single
-// coordinator must also have switched to the current protocol version; otherwise a new job would
-// get the defaults of an older version.
+// isReady reports whether the federation has recorded the coordinator's current address. If there
+// is only one coordinator, isReady also requires that it has switched to the current protocol
+// version. A job that is submitted before the switch would get an older version's defaults.
 func (d *deployment) isReady(s *choirv1.StatusReply, addresses []string) bool {
 	return len(addresses) > 1 || len(addresses) == 1 &&
 		(d.address == "" || addresses[0] == d.address && s.Protocol >= protocol.Current)
