@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// inventoryInterval is how often a coordinator checks that its disk has all live blobs. A blob
-	// is live if it may still be needed; see liveBlobs.
+	// inventoryInterval is how often a coordinator checks that its disk has every blob that may
+	// still be needed (see liveBlobs).
 	inventoryInterval = 5 * time.Second
 	// If a missing blob cannot be fetched from any peer, the fetch is retried with exponential
 	// backoff. The delay starts at minRefetchDelay and doubles up to maxRefetchDelay.
@@ -48,8 +48,8 @@ type blobKeeper struct {
 // has, and which are missing.
 type inventory struct {
 	mu sync.Mutex // guards the fields below
-	// scanned is true once the disk has been scanned using an up-to-date state. An earlier scan may
-	// have used an outdated list of required blobs.
+	// `scanned` is true once the disk has been scanned while the coordinator's replicated state was
+	// up to date. Before that, the list of required blobs may be outdated.
 	scanned bool
 	present map[state.Digest]bool
 	missing map[state.Digest]missingBlob
@@ -118,8 +118,8 @@ func (k *inventory) finish(current bool) {
 	k.scanned = k.scanned || current
 }
 
-// missing returns all blobs that are still needed (live), and those of them that are not on this
-// coordinator's disk (missing).
+// missing returns two lists of blobs. The first has all blobs that are still needed. The second has
+// the needed blobs that are not on this coordinator's disk.
 func (u *blobKeeper) missing(s *state.State) (live, missing []state.Digest) {
 	live = liveBlobs(s)
 	for _, id := range live {
@@ -211,8 +211,8 @@ func (u *blobKeeper) awaitNextScan(
 }
 
 // checkComplete returns an error if a required blob is missing from this coordinator's disk. The
-// error makes the readiness check fail. Do not restart the coordinator while the error lasts,
-// because the lost file may have been the last copy on any disk.
+// error makes the readiness check fail. Operators should not restart the coordinator while the
+// error lasts, because the lost file may have been the only copy on any disk.
 func (u *blobKeeper) checkComplete() error {
 	_, missing := u.missing(u.replica.State())
 	// Garbage collection may have deleted a blob during the scan. Read the state again, and ignore

@@ -67,8 +67,8 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 	stay := slices.DeleteFunc(c.blobPeers(), func(p blobs.Peer) bool { return p.Name == leaving })
 	all := len(stay)
 	if leaving != c.cfg.Name {
-		// `stay` lists only the other remaining coordinators. This coordinator also remains, so
-		// count it too.
+		// This coordinator also remains in the cluster, but the `stay` list omits it. Add it to the
+		// count.
 		all++
 	}
 	if all == 0 {

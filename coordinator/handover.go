@@ -15,17 +15,18 @@ import (
 )
 
 // A firewall can block connections to the leader while the leader's outgoing connections still
-// work. Raft does not replace such a leader, but followers must be able to call it to confirm reads
-// and to commit batches. The leader therefore transfers leadership itself if a majority of the
-// coordinators have stopped calling it and report that their calls fail.
+// work. Raft does not replace such a leader. However, followers must be able to call the leader to
+// confirm reads and to commit batches. If a majority of the coordinators stop calling the leader
+// and report that their calls fail, the leader therefore transfers leadership itself.
 //
-// A slow leader does not trigger a transfer, because calls still arrive. Nor does a single broken
-// connection, because it does not affect a majority.
+// A slow leader does not trigger a transfer, because calls still reach it. A single broken
+// connection does not trigger one either, because it does not affect a majority.
 const (
-	// maxMissedChecks is the number of periodic checks that a follower may miss by not calling the
-	// leader. After that, the leader suspects that the follower cannot reach it. The limit leaves
-	// time for reconnection attempts, which can be up to 4.4 s apart. The leader counts checks
-	// rather than seconds, so that a pause of its own process does not look like a network failure.
+	// The leader periodically checks whether each follower has called it. After more than
+	// maxMissedChecks checks without a call, it suspects that the follower cannot reach it. This
+	// limit leaves time for reconnection attempts, which can be up to 4.4 s apart. The limit counts
+	// checks rather than seconds, so that a pause of the leader's own process does not look like a
+	// network failure.
 	maxMissedChecks = 5
 	// handoverCooldown is the minimum time between two leadership transfers by the same
 	// coordinator.
@@ -56,9 +57,10 @@ func (f *followerCalls) arrived(name string) {
 	delete(f.missed, name)
 }
 
-// check returns the followers that have stopped calling the leader. The leader runs check
-// periodically, and a follower is returned once it has missed more than maxMissedChecks checks in a
-// row. Coordinators that are no longer listed in `followers` are forgotten.
+// check returns the followers that have stopped calling the leader. The leader runs this method
+// periodically. A follower is returned if it has made no call for more than maxMissedChecks
+// consecutive checks. The method also discards its counts for coordinators that are no longer
+// followers.
 func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coordinator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +74,8 @@ func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coo
 	return silent
 }
 
-// run transfers leadership whenever a majority cannot call this coordinator.
+// run makes this coordinator hand over leadership whenever a majority of the coordinators cannot
+// connect to it.
 func (h *handover) run(ctx context.Context) {
 	for tries := 0; ctx.Err() == nil; pause.For(ctx, confirmInterval) {
 		cutOff := h.cutOffMajority(ctx)

@@ -16,13 +16,13 @@ type FedNova struct {
 	Mu float64 // μ, the weight of FedProx's proximal term; 0 disables it
 }
 
-// novaSteps is the reference number of training steps per epoch. Each node rescales its delta as if
-// it had taken this many steps, and reports its effective step count ‖a‖₁ relative to this number.
-// Every node must use the same number, but the server's result does not depend on it.
+// novaSteps is the number of training steps per epoch to which deltas are normalised. Each node
+// rescales its delta as if it had taken this many steps. It also reports the ratio of its actual
+// effective step count (‖a‖₁) to the normalised one. All nodes must use the same value, but the
+// aggregated result does not depend on which value that is.
 //
 // The value is a compromise. A delta rescaled to a single step would be too small for the
-// quantisation grid. A delta rescaled to many steps would exceed the grid's range on a node that
-// takes only one step.
+// quantisation grid. A delta rescaled from one step to many would exceed the grid's range.
 const novaSteps = 4
 
 // Needs implements Strategy.
@@ -38,8 +38,8 @@ func (f FedNova) Local(l *Local) error {
 		return err
 	}
 	all := l.Config
-	// All nodes must normalise their deltas to the same reference. Use the job's number of epochs
-	// for it, even if this node trained for fewer.
+	// All nodes must rescale their deltas to the same number of training steps. Compute that number
+	// from the job's number of epochs, even if this node trained for fewer epochs.
 	all.Epochs = l.Epochs
 	unit, err := all.Travel(novaSteps*l.Epochs, f.Mu)
 	if err != nil {
@@ -56,9 +56,9 @@ func (f FedNova) Server(r *Round) error {
 	return nil
 }
 
-// Check rejects optimisers for which the effective number of local steps (‖a‖₁) is unknown. It also
-// rejects clipping, because the norm of a normalised delta does not reflect how far a node's model
-// moved.
+// Check rejects optimisers for which FedNova cannot compute the effective number of local steps
+// (‖a‖₁). It also rejects clipping. FedNova rescales each delta, so the delta's norm does not show
+// how much the node's model changed.
 func (f FedNova) Check(a *Algorithm) error {
 	return cmp.Or(a.checkLocalOptimiser(f.Mu), a.checkUnclipped("fednova"))
 }

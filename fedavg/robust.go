@@ -24,9 +24,9 @@ type RobustSettings struct {
 	Iterations int `json:"iterations,omitempty" yaml:"iterations" usual:"set by the rule"`
 	// for geometric-median: lower bound on distances, in parameter units; default: 1e-6
 	Smoothing float64 `json:"smoothing,omitempty" yaml:"smoothing" usual:"1e-6"`
-	// for centred-clipping: L2 norm to clip to; default: the median of the round
+	// for centred-clipping: L2 norm to clip to; default: the median norm in each round
 	Radius float64 `json:"radius,omitempty" yaml:"radius" usual:"the median in each round"`
-	// for norm-bound: maximum L2 norm of an update; default: the median of the round
+	// for norm-bound: maximum L2 norm of an update; default: the median norm in each round
 	Norm float64 `json:"norm,omitempty" yaml:"norm" usual:"the median in each round"`
 	// number of updates that are averaged in each random bucket before the rule is applied;
 	// default: 1

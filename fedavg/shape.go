@@ -18,8 +18,8 @@ import (
 type Shape struct {
 	Vectors []int // length of each vector
 	Scalars int   // number of scalars
-	// Ballots is the number of votes at the end of an update's scalars. The adaptive codec uses
-	// these votes to choose the next quantisation step sizes.
+	// Ballots is the number of scalars, at the end of an update, in which the node votes on the
+	// next round's quantisation step sizes. The adaptive codec uses these votes.
 	Ballots     int
 	Evaluations int // number of evaluations, at most MaxParts
 	// Task is the prediction task of the evaluated model. If it is nil, it is derived from Classes.
@@ -40,8 +40,8 @@ type Shape struct {
 
 	Reported bool // whether evaluations may include an external trainer's own metrics
 	// Review is set if an update's scalars hold extra statistics about the evaluated models, such
-	// as their loss by row age. An update may omit these scalars, which then count as zeros.
-	// Review.Check validates the scalars after the given number of updates have been summed.
+	// as their loss by row age. An update may omit these scalars, which then count as zeros. The
+	// Check method validates a sum of such scalars; `updates` is the number of updates in that sum.
 	Review interface {
 		Check(scalars []int64, updates int64) error
 	}

@@ -18,8 +18,8 @@ import (
 type Head struct {
 	// for a numeric label: lower and upper quantile of a prediction interval, such as [0.1, 0.9]
 	Quantiles []float64 `json:"quantiles,omitempty" yaml:"quantiles"`
-	// for a label of kind id: the type of recommender, which is neural, counts (co-occurrence) or
-	// both; default neural
+	// for a label of kind id: the type of recommender: "neural", "counts" (item co-occurrence) or
+	// "both"; default neural
 	Recommend string `json:"recommend,omitempty" yaml:"recommend"`
 	// for co-occurrence counts: the n-th newest item of a history has weight 1/n^recency; default
 	// 1.5
@@ -142,8 +142,8 @@ func (h Head) Initial(n *Network, t *schemas.Statistics, seed uint64) []float32 
 	return params
 }
 
-// withCounts appends a co-occurrence counts layer to the network, or replaces the network with one,
-// depending on h.Recommend.
+// withCounts adds a layer that recommends items by their co-occurrence counts. Depending on
+// h.Recommend, this layer either follows the network's existing layers or replaces them.
 func (h Head) withCounts(spec Spec, items int) (Spec, error) {
 	if err := setting.CheckRange("recency", h.Recency, 0, nn.MaxRecency); err != nil {
 		return spec, err

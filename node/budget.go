@@ -39,8 +39,8 @@ type Standing = budget.Standing
 type Hold = budget.Held
 
 // Claim is a request to take over the privacy budget of rows that were restored from another node's
-// backup. Its fields specify how to find out what the old node has already spent. With the zero
-// value, Succeed only retries earlier requests.
+// backup. Its fields specify how to find out what the old node has already spent. An empty Claim
+// makes Budget.Succeed retry earlier requests without making a new one.
 type Claim struct {
 	Final []byte `json:"final,omitempty"` // final ledger that Retire returned on the old node
 	// If TrustLog is true, the old node's privacy spending is read from the audit log instead of

@@ -32,7 +32,7 @@ func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 }
 
 // handleRefusal records a rejected file in the table's import log. An import command sends this
-// request if it has rejected the file before passing it to the node.
+// request when the command itself rejects a file, so that the file never reaches the node.
 func (n *Node) handleRefusal(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {

@@ -41,17 +41,17 @@ type Validation struct {
 // bestRoundState tracks a run's validation results and its best round so far. It is saved in
 // snapshots.
 type bestRoundState struct {
-	// Curve has one validation result for each round so far. Decisions ignore the latest result,
-	// because a real job would not receive that result until the next round.
+	// Curve has one validation result for each round so far. Early stopping ignores the latest
+	// result, because a real job would not receive it until the next round.
 	Curve  []stopping.Point `json:"curve"`
 	Best   stopping.Point   `json:"best"`
 	Worse  uint32           `json:"worse"` // number of evaluated rounds since the best round
 	Models struct {
 		Best, Last []float32
 	} `json:"models"`
-	// Blind is true if the latest round has no evaluation from any node. This can happen with
-	// secure aggregation, which sums the evaluations of a fixed set of nodes only if all its
-	// members take part.
+	// `Blind` is true if no node's evaluation is available for the latest round. This can happen
+	// with secure aggregation, because the evaluations of a fixed set of nodes are used only if
+	// every node in the set takes part.
 	Blind bool `json:"blind,omitempty"`
 }
 
@@ -103,9 +103,10 @@ func (t *trial) setUpValidator() (err error) {
 	return err
 }
 
-// validate returns the validation metrics of the model with the given parameters. `made` is the
-// round that produced the model. `round` is a later round, whose nodes evaluate the model on their
-// validation examples.
+// validate returns the validation metrics of the model with the given parameters. The `made`
+// argument is the number of the round that produced the model. The `round` argument is the number
+// of a later round. The nodes sampled for that later round evaluate the model on their validation
+// examples.
 func (t *trial) validate(
 	ctx context.Context, made uint64, params []float32, round int,
 ) (_ stopping.Point, blind bool, err error) {
@@ -144,17 +145,17 @@ func (t *trial) validate(
 	return point, blind, err
 }
 
-// compareRound is called after each round. It compares the previous round's validation result with
-// the best result so far, as coordinators do, and then evaluates the new model. It reports whether
-// training should stop early.
+// compareRound is called after each round, and reports whether training should stop early. Like a
+// coordinator, it decides one round late: it compares the previous round's validation result with
+// the best result so far. It then evaluates the new model, for use in the next call.
 func (t *trial) compareRound(ctx context.Context, round int, params []float32) (bool, error) {
 	v := t.validator
 	if v == nil {
 		return false, nil
 	}
 	n := len(v.Curve)
-	// No evaluation of the previous round is available. Drop that round from the curve, so that
-	// early stopping does not treat it as a round without improvement.
+	// If no node evaluated the previous round's model, drop that round from the validation curve.
+	// Early stopping would otherwise treat it as a round without improvement.
 	if v.Blind {
 		v.Curve = v.Curve[:n-1]
 	} else if n > 0 && v.Curve[n-1].Examples > 0 {

@@ -125,8 +125,8 @@ type mathRound struct {
 	shared       [][]float32
 	sampled      []participant
 	clientStates *clientStates
-	// stagedStates receives each node's new strategy state. The state may be discarded if the round
-	// is void; see stageStates.
+	// stagedStates receives each node's new strategy state. These new states may be discarded if
+	// the round is void; see stageStates.
 	stagedStates    *clientStates
 	caches          []fedavg.Cache
 	next            atomic.Int64 // index in `sampled` of the next node to train
@@ -141,9 +141,9 @@ type mathRound struct {
 func (m *mathRound) run(
 	ctx context.Context, t *trial, workers []*worker, state [][]float32,
 ) ([]float32, error) {
-	// Normally each worker sums updates as soon as they are computed. Keep the individual updates
-	// instead if a later step needs them. An attack must see all updates before they are summed,
-	// and secure aggregation needs the weights of all updates.
+	// Normally each worker adds every update to its sum immediately. Keep the individual updates
+	// instead if a later step needs them. For example, a simulated attack must see all updates
+	// before they are summed, and secure aggregation needs all their weights.
 	if m.needsAllUpdates = t.attack != nil || t.aggregator.needsAllUpdates(); m.needsAllUpdates || t.algorithm.Each() {
 		m.updates = make([]fedavg.Named, len(m.sampled))
 	}
@@ -179,8 +179,8 @@ func (m *mathRound) run(
 		}
 	}
 	a := t.algorithm.At(m.steps)
-	// Choose the step sizes of the next round's quantisation grid. In a masked round, the
-	// aggregator has already done so.
+	// Choose the step sizes of the next round's quantisation grid. Skip this in a masked round,
+	// where the aggregator has already chosen them.
 	if !t.masks().On {
 		m.nextSteps = a.NextSteps(c.Round, c.Sum)
 	}
@@ -232,10 +232,12 @@ type worker struct {
 	source model.Source
 }
 
-// train trains nodes from the round's shared queue until none are left, and returns the sum of
-// their updates. If a node fails, no worker starts another node. Nodes are taken in order, so every
-// node before the failed one still finishes. The round therefore reports the same first failure
-// regardless of the number of workers.
+// train takes nodes from the round's shared queue and trains them until the queue is empty. It
+// returns the sum of their updates.
+//
+// After a node fails, no worker takes another node. The queue is ordered, so all earlier nodes have
+// already been taken and will finish. The first failure in queue order is therefore the same for
+// any number of workers.
 func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 	w.sum = fedavg.NewSum(w.trial.algorithm.ShapeIn(uint64(m.number)))
 	for {

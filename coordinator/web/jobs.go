@@ -69,10 +69,10 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	return row, spec, nil
 }
 
-// jobMetric returns the metric to show for a job, taken from its release or else from its last
-// evaluated round. The title states which model was measured, such as "AUC before round 5". This
-// avoids confusion, because a round evaluates the model that it starts from, not the one that it
-// produces.
+// jobMetric returns the metric to show for a job. The metric comes from the job's release if
+// possible, and otherwise from its last evaluated round. A round evaluates the model that it starts
+// from, not the one that it produces. The metric's title makes this clear, as in "AUC before round
+// 5".
 func jobMetric(s *state.State, j *state.Job, labelTask task.Task) metricValue {
 	if r, ok := s.Made(j); ok && r.Withheld() == "" && !r.MadeUp {
 		if f := primaryMetric(r.Task(), r.Variants[0].Evaluation); f.Value != "" {

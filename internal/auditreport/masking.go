@@ -26,10 +26,10 @@ type Masking struct {
 // attempt in place until the attempt ends.
 type Maskings map[string]*Masking
 
-// pendingKeyPrefix starts the key of a special entry in Maskings, for a job whose new settings have
-// not taken effect yet. The key is this prefix followed by the job's name. The entry records
-// whether the new settings enable secure aggregation. Job names contain no spaces, so they cannot
-// collide with such a key.
+// pendingKeyPrefix followed by a job's name is the key of a special entry in the Maskings map. The
+// entry exists while the job has new settings that have not taken effect yet. It records whether
+// those settings enable secure aggregation. The prefix contains spaces, so the key cannot collide
+// with a job name.
 const pendingKeyPrefix = "update of "
 
 // Read processes the next record of a verified log.
@@ -85,9 +85,9 @@ func (all Maskings) Read(record audit.Record) {
 	}
 }
 
-// advance records that a job's current attempt has reached the given step of secure aggregation,
-// and returns the attempt. An empty step means that the attempt has ended. It returns nil for an
-// unmasked job.
+// advance records that a job's current attempt has reached the given step of secure aggregation. An
+// empty step means that the attempt has ended. The method returns the attempt, or nil if the job is
+// not masked.
 func (all Maskings) advance(job, step string) *Masking {
 	m := all[job]
 	if m == nil {
@@ -111,9 +111,9 @@ func (m *Masking) setGroups(r *audit.GroupsFixed) {
 	}
 }
 
-// newGroups describes the secure aggregation groups of a job's i-th attempt, omitting groups that
-// are unchanged since the previous attempt. Groups rarely change between rounds, so even for a long
-// job the report lists each group about once.
+// newGroups describes the secure aggregation groups of a job's i-th attempt. It omits groups that
+// are unchanged since the previous attempt. Groups rarely change, so this keeps the report short
+// even for a long job.
 func newGroups(j *Job, i int) (lines []string) {
 	now, before := j.Rounds[i].Masking, &Masking{}
 	for _, r := range slices.Backward(j.Rounds[:i]) {

@@ -17,8 +17,7 @@ func (d *Description) Personalises() bool { return d.Personalise != nil && *d.Pe
 
 // personalisesByDefault reports whether nodes create personal models if the job omits the
 // `personalise` setting. Call it before the other defaults are filled in. It returns false for a
-// custom or imported model, because the user who supplied the model expects its predictions to be
-// unchanged.
+// custom or imported model, because users do not expect nodes to alter a model that they supplied.
 func (d *Description) personalisesByDefault(b Basis) bool {
 	unnamed := *d
 	if reflect.DeepEqual(d.Architecture, model.Architecture{Name: model.TreesName}) {

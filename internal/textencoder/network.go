@@ -18,7 +18,7 @@ type network struct {
 }
 
 type block struct {
-	qkv, attentionOut, up, down dense // the qkv layer computes the attention queries, keys and values
+	qkv, attentionOut, up, down dense // qkv computes the attention queries, keys and values
 	attentionNorm, outputNorm   norm
 }
 
@@ -62,9 +62,9 @@ func (n *network) run(d *encoderConfig, ids []int32, s *scratch) []float32 {
 	return x
 }
 
-// feedForward computes the part of a transformer block that follows self-attention. It updates x,
-// the vectors of up to chunkTokens tokens, in place: it adds the projected attention output, and
-// then applies the feed-forward sublayer.
+// feedForward computes the part of a transformer block that follows self-attention. x holds the
+// vectors of up to chunkTokens tokens, and is updated in place. The method first adds the projected
+// attention output to x, and then applies the feed-forward sublayer.
 func (b *block) feedForward(x []float32, attention kernel.Matrix, d *encoderConfig, s *scratch) {
 	rows := len(x) / d.Dim
 	b.attentionOut.apply(s.y, attention, rows, s)

@@ -6,8 +6,8 @@ import (
 	"choir.example/model/kernel"
 )
 
-// chunkTokens is the number of tokens that the encoder processes at a time. Only the attention keys
-// and values are computed for all tokens in advance.
+// chunkTokens is the number of tokens that the encoder processes at a time. The exception is the
+// attention keys and values, which are computed for the whole text in advance.
 const chunkTokens = 64
 
 // scratch holds the working buffers for encoding one text. `tokens` is the number of tokens that

@@ -85,8 +85,8 @@ func DotInt8(a, b []int8) (sum int32) {
 	return sum
 }
 
-// Rescale converts one row of an int8 product to floats: dst = scale·scales·q + bias, followed by
-// the activation. The row has one scale, and each output has its own scale and bias.
+// Rescale converts one row of an int8 matrix product to floats. It computes dst[i] =
+// scale·scales[i]·q[i] + bias[i], and then applies the activation function.
 func Rescale(dst []float32, q []int32, scales, bias []float32, scale float32, act Activation) {
 	for lo, hi := range blocks(len(dst)) {
 		active.rescale(dst[lo:hi], q[lo:hi], scales[lo:hi], bias[lo:hi], scale)

@@ -11,10 +11,10 @@ import (
 // ErrNotAll is returned for an architecture that cannot score all items at once.
 var ErrNotAll = errors.New("the architecture cannot score all items at once")
 
-// Scorer scores all items for a user, using a network that was trained on only a few items per
-// example. If the training examples came from [Pairs], the Scorer runs the network once per item.
-// If they came from [Ranked], it compiles a wider network that has the same parameters and reads
-// all items at once.
+// Scorer computes a user's score for every item, with a network that was trained on only a few
+// items per example. If [Pairs] built the training examples, the Scorer runs the network once per
+// item. If [Ranked] built them, the Scorer compiles a wider network that has the same parameters
+// and scores all items at once.
 type Scorer struct {
 	pairs   bool
 	items   int

@@ -237,7 +237,7 @@ type inputs struct {
 	format *inputFormat
 }
 
-// values sets *into to the data of tensor i.
+// values stores the data of input tensor i in the `into` argument.
 func (in *inputs) values(i int, into *schemas.Values) (err error) {
 	if in.packed != nil && in.packed[i].Len() > 0 {
 		*into = in.packed[i]

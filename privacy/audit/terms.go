@@ -37,10 +37,11 @@ type JobTerms struct {
 	// value per Rényi order (a dp.Price), or is empty for a non-private job. See dp.Charges.
 	EntryPrice, RoundPrice, Budget []int64
 	Masks                          Masks // zero without secure aggregation
-	// `FixedGroups` and `Repeats` apply only to masked jobs. `FixedGroups` is true if the job's
-	// secure aggregation groups never change. `Repeats` is true if a void training round would be
-	// followed by a round that computes the same sum. If `Repeats` is true, a run cannot continue
-	// after a void round.
+	// These two fields apply only to masked jobs.
+	//
+	//   - `FixedGroups` is true if the job's secure aggregation groups never change.
+	//   - `Repeats` is true if the round after a void training round would compute the same sum
+	//     again. In that case, a run cannot continue after a void round.
 	FixedGroups, Repeats bool
 
 	Scope Scope
@@ -167,8 +168,9 @@ func (r *JobTerms) String() string {
 	return text
 }
 
-// Unit describes what the epsilon of a private job protects (the privacy unit). The type of p is
-// the same as fedavg.Privacy.
+// Unit returns a description of a private job's privacy unit, which is the piece of data that its
+// epsilon protects. p holds the job's privacy settings; its type is also available as
+// fedavg.Privacy.
 func Unit(p mechanism.Privacy) string { return mechanism.Unit(p) }
 
 // Check validates the secure aggregation thresholds and the privacy costs. It uses only integer
@@ -224,10 +226,10 @@ func (r *JobTerms) checkPrices() error {
 
 // exceedsEpsilon reports whether the recorded budget lets a node spend more than the job's epsilon.
 //
-// If nodes share the noise, the budget and the epsilon cannot be compared directly. The budget
-// assumes that no other node is honest, whereas the epsilon assumes that the other nodes are
-// honest. In that case, the function takes the number of rounds that the budget allows. It checks
-// whether these rounds cost more than the job's epsilon when the other nodes are honest.
+// If each node adds only a share of the noise, the two cannot be compared directly. The job's
+// epsilon assumes that the other nodes are honest, but the budget assumes that none of them is. The
+// function then works out how many rounds the budget allows. It computes the cost of those rounds
+// with honest nodes, and compares that cost with epsilon.
 func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	a := newAccount(r)
 	if !a.Shared {
@@ -238,10 +240,10 @@ func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	return !a.Cost(a.Most).Within(dp.Budget(p.Epsilon*(1+1e-6), p.Delta))
 }
 
-// exceeds reports whether privacy cost `a` is greater than privacy cost `b` at any Rényi order.
-// Small differences are ignored, because floating-point rounding differs between processors. The
-// tolerance is about one billionth of `a`, plus `roundings`, the number of times that `a` was
-// rounded.
+// exceeds reports whether privacy cost `a` is greater than privacy cost `b` at any Rényi order. It
+// ignores small differences, because floating-point rounding differs between processors. The
+// `roundings` argument is the number of times that `a` was rounded. The tolerance is that number
+// plus about one billionth of `a`.
 func exceeds(a, b dp.Price, roundings int64) bool {
 	for i := range a {
 		if a[i] > 0 && a[i]-a[i]>>30-roundings > max(b[i], 0) {
@@ -298,9 +300,9 @@ func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
 }
 
 // WrittenOff is an audit record that is written after the coordinators are restored from a backup.
-// There is one for each private job that had rounds left in the backup. Those rounds may have run
-// between the backup and the restore. The record therefore charges their privacy cost to every node
-// that the job may invite.
+// There is one record for each private job that still had rounds to run when the backup was taken.
+// Those rounds may have run before the restore, without appearing in the restored log. The record
+// therefore charges their privacy cost to every node that the job may invite.
 type WrittenOff struct {
 	Job string
 	// `After` is the number of the last training round that had closed when the backup was taken.
@@ -308,8 +310,8 @@ type WrittenOff struct {
 	After, To uint64
 	Nodes     []string
 	// EveryMS is the pause between runs, and EveryRounds is the number of rounds per run. Both are
-	// set for a recurring job that reads a window of recent days. They determine how many runs may
-	// have been lost in the restore. Each row is charged only for the lost runs that could have
+	// set for a recurring job that reads only rows from recent days. They are used to estimate how
+	// many runs took place after the backup. Each row is charged only for the runs that could have
 	// read it.
 	EveryMS, EveryRounds uint64
 }
@@ -330,8 +332,8 @@ func (r *WrittenOff) visit(v visitor) {
 
 func (h *history) writeOff(r *WrittenOff) error {
 	j := h.jobs[r.Job]
-	// A WrittenOff record is required only for a running job. It is also accepted for a job that
-	// has ended. It cannot be required for such a job, because older logs do not contain it.
+	// A running job must have a WrittenOff record. For a job that has ended, the record is
+	// optional, because older logs do not contain it.
 	ended := j != nil && j.ended != ""
 	if h.ledger.Accounts[r.Job] == nil || !h.uncharged[r.Job] && !ended ||
 		r.After != j.trained || r.To < j.terms.Rounds {
@@ -347,10 +349,10 @@ func (h *history) writeOff(r *WrittenOff) error {
 	return h.checkNamed(j, r)
 }
 
-// forgetAfterRestore clears the approvals of all jobs after a restore from a backup, because an
-// officer may have halted a job after the backup was taken. It also notes that each running private
-// job now needs a WrittenOff record, which spends the privacy budget of rounds that may have been
-// lost.
+// forgetAfterRestore is called after a restore from a backup. It clears the approvals of all jobs,
+// because an officer may have halted a job after the backup was taken. It also marks each running
+// private job as needing a WrittenOff record. That record charges for any rounds that ran after the
+// backup.
 func (h *history) forgetAfterRestore() {
 	for _, j := range h.jobs {
 		j.approved = false

@@ -66,9 +66,10 @@ type FederationConfig struct {
 	// Node returns the observer for the named node. This field may be nil.
 	Node func(name string) node.Observer
 
-	// Deployed simulates a long-lived deployment, in which the clock (Now) may advance by years.
-	// The nodes are listed in Names and start without rows. They serve requests through
-	// Node.Handler, and reject a new release if it performs worse on their rows.
+	// If `Deployed` is true, the federation simulates a long-lived deployment, whose clock (the
+	// `Now` field) may advance by years. The `Names` field lists the nodes, which start without
+	// rows. The nodes serve requests through Node.Handler. Each node rejects a new release that
+	// performs worse on its rows.
 	Deployed bool
 
 	// The following fields are for experiments:
@@ -115,7 +116,8 @@ type Federation struct {
 	names  []string // node names
 	ctx    context.Context
 	cancel context.CancelFunc
-	// healthy is cancelled when a coordinator or node stops unexpectedly. Its cause is the error.
+	// `healthy` is a context that is cancelled when a coordinator or node stops unexpectedly.
+	// context.Cause then returns the error that stopped it.
 	healthy context.Context
 	fail    context.CancelCauseFunc
 }

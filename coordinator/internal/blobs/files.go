@@ -24,8 +24,9 @@ func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return 0, nil
-	// The file exists but cannot be read, so report the damage. A file with corrupt content is not
-	// reported here: it causes ErrMissing, and the verify method has already reported it.
+	// The file exists but cannot be read, so report it as damaged. This case excludes ErrMissing,
+	// which means that the file's content is corrupt. The `verify` method has already reported such
+	// a file.
 	case err != nil && !errors.Is(err, ErrMissing):
 		s.Log.Warn("blob on disk cannot be read; it will be fetched from a peer", "error", err)
 		s.reportDamage(id)
@@ -75,8 +76,8 @@ func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	return ok && time.Since(at) < within
 }
 
-// ForgetOlder frees the in-memory records of when blobs were stored (see StoredWithin). It removes
-// only records that are at least as old as the given duration.
+// ForgetOlder discards old entries from the in-memory map of the times at which blobs were stored
+// (see StoredWithin). It discards the entries that are at least as old as the given duration.
 func (s *Store) ForgetOlder(than time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,8 +2,8 @@
 // uses the directory, and [Gate] ensures that nothing is written after the coordinator has been
 // killed. The package also has helpers to shred files and to log disk errors at a limited rate.
 //
-// Package coordinator and its internal packages use it, and they define the content of the
-// directory.
+// The files in the directory are defined elsewhere, by the coordinator package and its other
+// internal packages.
 package disk
 
 import (

@@ -21,9 +21,9 @@ import (
 const (
 	// blockedTimeout is how long a node may fail to install a release before an alert is raised.
 	blockedTimeout = day
-	// An alert is raised when a node's certificate has less than this time left. Normally a node
-	// renews its certificate 3.5 days before expiry. A node that is switched off at that time
-	// renews it when it is next switched on.
+	// certificateNotice is how long before a node's certificate expires an alert is raised. A node
+	// normally renews its certificate earlier, 3.5 days before expiry. If it is switched off at
+	// that time, it renews the certificate when it is switched on again.
 	certificateNotice = day
 	// maxAlertsPerKind limits the number of alerts of one kind. Nodes describe causes in free text,
 	// so there could otherwise be one alert per node.
@@ -58,8 +58,8 @@ func (a *assessor) checkNodes() {
 	var longest time.Duration
 	for _, n := range a.Nodes {
 		a.checkFiles(n, found)
-		// A node that has been offline for this long gets an offline alert. Its last report is
-		// outdated, so skip the remaining checks.
+		// A node that has been offline for longer than a weekend gets an offline alert. Its last
+		// report is outdated, so skip the remaining checks.
 		if d := a.offlineFor(n); d > weekend {
 			silent, longest = append(silent, n.Name), max(longest, d)
 			continue
@@ -73,9 +73,9 @@ func (a *assessor) checkNodes() {
 				fix:  "check the node's clock and disk; the node's log shows why the renewal fails"})
 		}
 	}
-	// A node rejects a new release that performs worse on its rows than its current release. Raise
-	// no alert for this if fewer than half of the nodes are affected. If the release that they kept
-	// becomes outdated, their live metrics will show it.
+	// A node rejects a new release that performs worse on the node's rows, and keeps serving its
+	// current release. Raise no alert if fewer than half of the nodes do this. Their live metrics
+	// will show if the older release becomes outdated.
 	maps.DeleteFunc(found, func(t nodeProblem, nodes []string) bool {
 		return t.worse && 2*len(nodes) < len(a.Nodes)
 	})
@@ -136,9 +136,9 @@ func (a *assessor) checkFiles(n Node, found nodeProblems) {
 	}
 }
 
-// checkImports records a problem for each table whose last import was rejected or whose imports
-// have stopped. An import counts as overdue only if it was already overdue at the node's last
-// contact, because an offline node cannot report newer imports.
+// checkImports records a problem for each table whose last import was rejected or whose next import
+// is overdue. An offline node cannot report new imports, so the time of the node's last contact is
+// used to decide whether an import is overdue.
 func (a *assessor) checkImports(n Node, found nodeProblems) {
 	for _, t := range n.Condition.GetTables() {
 		switch {
@@ -184,9 +184,9 @@ func (a *assessor) checkRollout(n Node, found nodeProblems) {
 			text: fmt.Sprintf("release %d of %s is not installed: %s", u.Due, u.Model, u.Reason),
 			fix:  "fix the cause; " + nodeStatusHint}
 		missed := a.firstAfter(u.Model, u.Version, meant)
-		// The node may have rejected the release because it performed worse on the node's rows. One
-		// such result may be random, so raise an alert only once the node has also missed a later
-		// release.
+		// A node may reject a release for performing worse on the node's rows. This can happen once
+		// by chance. Raise an alert only if the node has not installed the following release
+		// either.
 		if reasonpb.Of(u).Is(reasons.DoesWorse) {
 			missed = a.firstAfter(u.Model, missed.Version, meant)
 			one.worse = true

@@ -53,9 +53,9 @@ func (p *Tracker) Declining(s *state.State) int {
 	return len(wanted)
 }
 
-// persistent returns the jobs whose tasks each node keeps declining, keyed by node. A job is listed
-// if the node has declined its last minConsecutiveDeclines tasks. An attempt that is still open is
-// ignored, because the node may not have responded to it yet.
+// persistent maps each node to the jobs that it keeps declining. A job is listed if the node has
+// declined the job's last minConsecutiveDeclines tasks. An attempt that is still open is ignored,
+// because the node may not have responded to it yet.
 func (d *Declines) persistent(s *state.State) map[string][]string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -72,8 +72,9 @@ func (d *Declines) persistent(s *state.State) map[string][]string {
 	return out
 }
 
-// countWith returns how many tasks in a row a node has declined, now that it has also declined
-// attempt `id`. d is the node's previous decline, or the zero value if there is none.
+// countWith is called when a node declines the attempt with the given id. It returns how many
+// consecutive tasks the node has now declined. d is the node's previous decline, or the zero value
+// if there is none.
 func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	switch {
 	case d.id == id:
@@ -84,8 +85,8 @@ func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	return 1
 }
 
-// isLatest reports whether the declined task d is the node's most recent invitation to job j. It
-// ignores any invitation to the attempt `but`.
+// isLatest reports whether the declined task d is the most recent task that job j gave to the node.
+// The `but` argument names one attempt to ignore.
 func (d decline) isLatest(j *state.Job, node string, but attempt.ID) bool {
 	for _, r := range slices.Backward(j.Rounds) {
 		if id := idOf(j, r); id == d.id {

@@ -39,10 +39,9 @@ func (t *taskProgress) set(p *choirv1.Progress, advanced bool, now time.Time) {
 	}
 }
 
-// recordPoll records the progress that a node reports in a poll. If the node reports that it is
-// computing, it is always treated as making progress. The byte count that it reports for an upload
-// does not count as progress, because the coordinator that receives the upload measures that
-// itself.
+// recordPoll records the progress that a node reports in a poll. A node that is computing is always
+// treated as making progress. For an upload, the node's own byte count is not treated as progress,
+// because the receiving coordinator counts the bytes itself.
 func (t *taskProgress) recordPoll(p *choirv1.Progress, now time.Time) {
 	t.begin(p.Key, now)
 	switch same := p.Stage == t.last.Stage; p.Stage {

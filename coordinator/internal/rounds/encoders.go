@@ -105,8 +105,8 @@ func (m *Memory) CheckEncoder(bytes int64) error {
 		m.jobs.blobs.Self, memory.FormatSize(m.limit))
 }
 
-// publicVectors caches the text embeddings of public datasets while an unfinished job refers to
-// them, so that a leader encodes each text only once.
+// publicVectors caches the text embeddings of public datasets, so that the leader encodes each text
+// only once. A dataset's embeddings are kept as long as an unfinished job uses the dataset.
 type publicVectors struct {
 	mu    sync.Mutex // guards byKey
 	byKey map[vectorsKey]*setVectors

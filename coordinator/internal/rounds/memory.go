@@ -27,7 +27,7 @@ const (
 type Memory struct {
 	limit int64 // limit is the coordinator's memory in bytes, or 0 if it is unknown.
 	jobs  *jobCache
-	// `steps` counts the bytes that are currently reserved for memory-intensive work; see
+	// `steps` is a semaphore that tracks how many bytes are reserved for memory-intensive work; see
 	// Memory.reserve.
 	steps *semaphore.Weighted
 }

@@ -15,13 +15,14 @@ import (
 // therefore waits longer so that it can commit fewer, fuller batches. It sums the updates while it
 // waits.
 
-// presum is the sum of the updates that have arrived so far for the next batch. The collector holds
-// the semaphore Collector.busy while this sum exists.
+// presum is a running sum of the updates that have arrived for the next batch. The collector holds
+// its semaphore (Collector.busy) for as long as this sum exists.
 type presum struct {
 	sum   updatecodec.Sum
 	added []*intake.Update
-	// `stuck` is true if adding an update to the sum failed. No more updates are then added in
-	// advance. The error is reported later, when Collector.commit tries to add the same update.
+	// `stuck` is true if an update could not be added to the sum. The collector then stops summing
+	// updates as they arrive. Collector.commit later tries to add the same update, and reports the
+	// error.
 	stuck bool
 }
 

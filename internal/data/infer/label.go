@@ -177,8 +177,9 @@ func (p *profile) asLabel(rows int, positive bool) error {
 	was, why := p.column, p.ignored
 	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""
 	h := p.header
-	// Treat a column with many distinct integers as classes only if its name suggests so, like
-	// "label". The name "target" is not enough, because such a column may hold counts.
+	// If a column has many distinct integers, treat them as classes only if the column's name
+	// suggests classes. For example, the name "label" does. The name "target" does not, because
+	// such a column may hold counts.
 	classes := p.mayBeClasses() || p.whole && !p.hasUnits() &&
 		(h.Code || h.Item || h.ID || strings.EqualFold(p.name, "label"))
 	switch {
@@ -202,8 +203,8 @@ func (p *profile) asLabel(rows int, positive bool) error {
 	return nil
 }
 
-// listClasses lists all values of the label as classes, because predictions must be able to name
-// each class.
+// listClasses makes the label a category column, with one class for each distinct value. No value
+// is left out, because the model must be able to predict each of them.
 func (p *profile) listClasses(rows int) error {
 	if p.words == nil || p.unique && rows >= fewRows || p.rounded {
 		return fmt.Errorf("expected numbers, or at most %d distinct values that repeat", schemas.MaxNames)

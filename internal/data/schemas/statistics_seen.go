@@ -10,9 +10,10 @@ type Seen struct {
 	// categorical label if the schema uses InputsStandard.
 	Shares []float64
 
-	// The remaining fields apply to numeric columns. If a column is marked LongTail, Mean and
-	// Variance describe log(1+x) instead of x. The statistics use fixed-point numbers: Grain is the
-	// resulting rounding error of Mean, and Blur is that of Variance.
+	// The remaining fields apply to numeric columns. If a column is marked LongTail, `Mean` and
+	// `Variance` describe log(1+x) instead of x. Both are computed from fixed-point numbers, which
+	// causes rounding errors. `Grain` is the rounding error of the mean, and `Blur` is the rounding
+	// error of the variance.
 	Mean, Variance, Grain, Blur float64
 	AtMin                       float64 // fraction of the values that equal the column's minimum
 	// Quantiles is set only if the schema uses InputsPiecewise or InputsBins. A model cannot
@@ -20,9 +21,12 @@ type Seen struct {
 	Quantiles []Quantile
 }
 
-// Quantile describes one edge between the intervals into which a numeric column is divided. `Value`
-// is the position of the edge. `At` is the fraction of the column's values that equal it; for the
-// first edge, this includes smaller values. `Above` is the fraction between this edge and the next.
+// Quantile describes a boundary between two intervals of a numeric column.
+//
+//   - `Value` is the boundary itself.
+//   - `At` is the fraction of the column's values that equal the boundary. For the first boundary,
+//     it includes all smaller values.
+//   - `Above` is the fraction of the values between this boundary and the next.
 type Quantile struct{ Value, At, Above float64 }
 
 // Seen returns a summary of the distribution of column i of the schema.

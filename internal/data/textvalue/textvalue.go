@@ -1,13 +1,15 @@
-// Package textvalue packs a stored text, or its embedding vector, into the float64 values that a
-// row has for a text column. Code that copies, hashes or compares rows therefore needs no special
-// handling for texts.
+// Package textvalue packs a text, or its embedding vector, into a slice of float64 values. This is
+// how a row holds a text column. Code that copies, hashes or compares rows therefore needs no
+// special handling for texts.
 //
-// The first value identifies the form:
+// The first value of the slice identifies its content:
 //
-//   - 0 means that the text is missing.
-//   - A positive id starts a list of hashed n-grams, in rows from before the column stored texts.
-//   - -n means a text of n bytes, packed six bytes per value.
-//   - -0.5 means a vector. Its scale follows, and then its components as int8, six per value.
+//   - The value 0 means that the text is missing.
+//   - A positive value starts a list of hashed n-grams. This form occurs in rows that were written
+//     before the column stored full texts.
+//   - A negative integer -n means a text of n bytes. The bytes follow, packed six to a value.
+//   - The value -0.5 means an embedding vector. The next value is its scale. Its int8 components
+//     follow, packed six to a value.
 package textvalue
 
 import (

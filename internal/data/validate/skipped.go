@@ -26,9 +26,9 @@ type Skipped struct {
 	// rows.
 	OneLabel string `json:"one_label,omitempty"`
 
-	// These two fields are set only if the caller passed the table's saved format options in
-	// parse.Config.Earlier. Dialect holds the format options that the table should now save, and
-	// Notes describes how they have changed.
+	// `Dialect` holds the format options that the table should now save. `Notes` describes how they
+	// differ from the previously saved options. Both fields are set only if the caller passed the
+	// previous options in parse.Config.Earlier.
 	Dialect *dialects.Dialect `json:"-"`
 	Notes   []string          `json:"notes,omitempty"`
 	// Zone is the time zone that replaced the schema's zone for this file, or "" if none did. The

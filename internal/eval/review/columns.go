@@ -22,18 +22,19 @@ type ColumnCounts struct {
 // the data. See [Column] for the meaning of the fields.
 type ColumnCount struct {
 	LeftOutRows, LeftOutValues, Beyond int64
-	// PastBeyond is an upper bound on the number of out-of-range values at the time when the column
-	// statistics were computed. It is the reference for deciding whether the current number
-	// (`Beyond`) is unusually high.
+	// PastBeyond is an upper bound on how many values were out of range when the column statistics
+	// were computed. The current count (the `Beyond` field) is compared with it to detect an
+	// unusual increase.
 	PastBeyond int64
 }
 
 // A node encodes its ColumnCounts as a header of four integers, followed by four integers per
-// column. The header holds LeftOutRows, CheckedRows, PastRows, and a flag that is 1 if PastRows is
-// positive.
+// column. The header holds LeftOutRows, CheckedRows, PastRows and a flag. The flag is 1 if PastRows
+// is positive.
 //
-// All nodes that set the flag send the same PastRows and PastBeyond. To recover these values after
-// aggregation, divide their sums by the sum of the flags.
+// The sum of the flags is the number of nodes that sent PastRows and PastBeyond. These nodes all
+// send the same two values, so dividing the aggregated values by the sum of the flags recovers the
+// originals.
 const columnsHeaderLen, countsPerColumn = 4, 4
 
 // ColumnsLen returns the number of integers that encode a node's ColumnCounts for the schema s.
@@ -48,9 +49,9 @@ func (c *ColumnCounts) Integers() []int64 {
 	return all
 }
 
-// readColumns decodes the sum of the nodes' ColumnCounts into r. It keeps a column's count of
-// out-of-range values only if such values have become significantly more frequent, because a few of
-// them are normal.
+// readColumns decodes the sum of the nodes' ColumnCounts into r. A few out-of-range values are
+// normal. Their count is therefore kept only if they are significantly more frequent than when the
+// column statistics were computed.
 func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	r.LeftOutRows, r.CheckedRows = sums[0], sums[1]
 	nodes := max(sums[3], 1)
@@ -89,13 +90,13 @@ func (r *Review) worstOutOfRange() int {
 }
 
 // These thresholds decide when a column's statistics are considered outdated (see Review.Misfit).
-// At least one in every misfitOneIn checked values must be out of range, and at least minMisfitRows
-// values in total.
+// The fraction of out-of-range values must be at least 1/misfitOneIn, and their number must be at
+// least minMisfitRows.
 const misfitOneIn, minMisfitRows = 50, 10
 
-// Misfit returns the column in which recent rows most often fall outside the range of the job's
-// column statistics. ok is true only if there are enough such values to justify recomputing the
-// statistics. r may be nil.
+// Misfit returns the column with the most out-of-range values in recent rows. The expected ranges
+// come from the job's column statistics. ok is true only if there are enough such values to justify
+// recomputing the statistics. r may be nil.
 func (r *Review) Misfit() (column string, ok bool) {
 	if r == nil {
 		return "", false

@@ -38,8 +38,8 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 			m.Schema.Name)
 	}
 	growing := *job
-	// Setting `Grow` makes the row conversion clip numbers that are outside the ranges in the
-	// model's schema.
+	// Set `Grow` so that out-of-range numbers are clipped when rows are converted to the model's
+	// schema.
 	growing.Grow = true
 	o := &schemaAdapter{model: m, predictor: p, job: unit,
 		terms:       schemas.NewTerms(&growing, m.Schema),
@@ -86,7 +86,8 @@ func outputIndexes(older, job *schemas.Column) (places []int) {
 		places = slices.Repeat([]int{-1}, int(job.Max)+1)
 		for id := int(job.Min); id < len(places); id++ {
 			own := id
-			// If the column has a name for each id, match the ids by name. Named ids start at 1.
+			// If the column lists item names, look up each item in the older schema by its name.
+			// The first name in the list belongs to id 1.
 			if len(job.Categories) > 0 {
 				own = byName[job.Categories[id-1]]
 			}

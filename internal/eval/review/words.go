@@ -7,6 +7,7 @@ import "choir.example/internal/reasons"
 const (
 	// Due is the reason (Plan.Why) that is shown for a regular, scheduled run.
 	Due = reasons.RunIsDue
-	// TrialLost is the status note of a job whose last run was a trial that released nothing.
+	// TrialLost is the note in a job's status if its last run was a trial that did not produce a
+	// release.
 	TrialLost = reasons.TrialLost
 )

@@ -63,9 +63,9 @@ func (s Sets) samplingUnits(free []string, order map[string]uint64) (lots [][]st
 		}
 	}
 	newcomers := slices.DeleteFunc(slices.Clone(free), unable)
-	// Shuffle the nodes that belong to no fixed set, by sorting them by their random numbers. Use
-	// only the low 32 bits, so that this order is independent of the order in which Sample picks
-	// groups, which uses the full numbers.
+	// Shuffle the nodes that belong to no fixed set, by sorting them by a random number per node.
+	// Sample uses the same random numbers to pick groups. Compare only their low 32 bits here, so
+	// that the two orders are independent.
 	slices.SortStableFunc(newcomers,
 		func(a, b string) int { return cmp.Compare(uint32(order[a]), uint32(order[b])) })
 	return slices.AppendSeq(lots, slices.Chunk(newcomers, s.MinSize))

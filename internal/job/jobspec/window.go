@@ -47,8 +47,8 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 	return nil
 }
 
-// CheckJudged rejects a recurring private job that has no data on which to compare its releases.
-// `validated` says whether the job has public validation rows.
+// CheckJudged rejects a recurring private job if it has no data for comparing a new model with the
+// current release. The `validated` argument is true if the job has public validation rows.
 func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
 	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
 		return setting.Errorf("every", " requires validation rows in a private job, because the nodes "+

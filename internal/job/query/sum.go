@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// Queries compute exact sums with fixed-point decimal numbers. A sum is a slice of integers (limbs)
-// of nine decimal digits each, with the least significant limb first. Each value is added as the
-// shortest decimal that parses to the same float, so 0.1 + 0.2 is 0.3. Digits below 10^-27 are
-// dropped. Values of maxSummand or more are not added; they are counted in one extra element after
-// the limbs.
+// Queries compute exact sums with fixed-point decimal numbers. A sum is a slice of integers, called
+// limbs. Each limb holds nine decimal digits, and the least significant limb comes first.
 //
-// No limb overflows with fewer than 2^33 rows. After a call to carry, every limb is below 2^43,
-// which is the largest value that coordinators accept in an update.
+// Each float is converted to its shortest decimal form before it is added, so 0.1 + 0.2 is exactly
+// 0.3. Digits below 10^-27 are dropped. Values of maxSummand or more are not added. An extra
+// element at the end of the slice counts them instead.
+//
+// A limb cannot overflow if there are fewer than 2^33 rows. Coordinators accept only values up to
+// 2^43 in an update; the `carry` function brings every limb below that limit.
 const (
 	limbDigits    = 9
 	limbBase      = 1e9
@@ -26,9 +27,9 @@ const (
 
 // addTo adds a finite value to a sum.
 func addTo(sum []int64, x float64) {
-	// This is a fast path for values with at most 15 digits, of which at most six are decimal
-	// places. It gives the same result as the general code below, because two different numbers of
-	// at most 15 digits never parse to the same float.
+	// This is a fast path for values with at most 15 digits, including at most six decimal places.
+	// Only one decimal number with so few digits can parse to x, so the general code below would
+	// find the same digits.
 	if n := math.Round(x * 1e6); math.Abs(n) < 1e15 && n/1e6 == x {
 		sum[fractionLimbs] += int64(n) / 1e6
 		sum[fractionLimbs-1] += int64(n) % 1e6 * 1e3

@@ -25,9 +25,9 @@ type field struct {
 	// The `read` function copies this field's numbers from an update to dst, starting at the given
 	// offset. Successive calls must use increasing offsets.
 	read func(u *updatePass, offset int, dst []int64)
-	// The `write` function is the inverse of `read`. It copies the unmasked totals from src to the
-	// matching part of s, starting at the given offset within the field. s must already be
-	// allocated.
+	// The `write` function is the inverse of `read`. It copies this field's unmasked totals from
+	// src into the sum s, which must already be allocated. The offset is the position of src[0]
+	// within the field.
 	write func(s *fedavg.Sum, offset int, src []int64)
 
 	// If `ring` is not 0, the field's numbers are sent modulo 2^ring. A single node's number may
@@ -80,12 +80,12 @@ func (r Round) vectorField(i int, unit uint64) (all []field) {
 	return all
 }
 
-// weightedField returns the section of a masked update that holds vector i, with each coordinate q
+// weightedField returns the section of a masked update that holds vector i. Each coordinate q is
 // multiplied by the node's weight.
 //
-// Weights are public, so an exact sum of weight·q over a few nodes could be decoded into the
-// individual values. To prevent this, the node rounds each product stochastically to a multiple of
-// `unit`. This is a power of two that is at least as large as every weight. The node sends
+// The weights are public. With only a few nodes, an exact sum of the products weight·q could
+// therefore reveal each node's q. To prevent this, the node rounds each product stochastically to a
+// multiple of `unit`, which is a power of two and no smaller than any weight. The node sends
 // ⌊(weight·q + dither) / unit⌋, where dither is a random number below `unit`.
 func (r Round) weightedField(i int, unit uint64) field {
 	shift, limit := bits.TrailingZeros64(unit), r.Limit
@@ -96,8 +96,8 @@ func (r Round) weightedField(i int, unit uint64) field {
 	if r.Shape.Summed {
 		shift, limit, factor = 0, fedavg.MaxQ, func(int64) int64 { return 1 }
 	}
-	// largest returns the largest magnitude that a node with weight w can send after rounding.
-	// Rounding up must not take a value beyond w × MaxQ, because fedavg.Sum would reject it.
+	// `largest` returns the largest absolute value that a node with weight w can send after
+	// rounding. The result is capped, because fedavg.Sum rejects values above w × MaxQ.
 	largest := func(w int64) int64 {
 		return min((w*limit+1<<shift-1)>>shift, w*fedavg.MaxQ>>shift)
 	}
@@ -120,13 +120,13 @@ func (r Round) weightedField(i int, unit uint64) field {
 		}}
 }
 
-// lowBits is the number of bits in the low part of a large count. A vector stores such a count in
-// two elements, a low and a high part; see family.Span.
+// An update splits a large count into a low and a high part, and stores them in two vector elements
+// (see family.Span). lowBits is the number of bits in the low part.
 const lowBits = 16
 
 // tallyField returns a section of a masked update that holds counts, such as tree histograms (see
-// family.Tally). The section covers the counts in span p. If the update stores each count as a low
-// and a high part, the parts are joined and sent as one number.
+// family.Tally). p specifies where the counts are in the update's vector. If the update splits each
+// count into a low and a high part, the section joins them into one number.
 func tallyField(p family.Span, bounds func(uint64) (minN, maxN int64)) field {
 	return field{name: "tally", length: p.Len, bounds: bounds,
 		read: func(u *updatePass, offset int, dst []int64) {
@@ -164,8 +164,9 @@ func (r Round) scalars(unit uint64) []field {
 	return []field{run(0, sums, -fedavg.MaxQ, fedavg.MaxQ), run(sums, r.Counts, 0, 1)}
 }
 
-// review returns the section of a masked update that holds the comparisons between models in an
-// evaluation round. The bounds of these numbers do not depend on a node's weight.
+// review returns the section of a masked update that holds the node's statistics for comparing
+// models in an evaluation round. The allowed range of these statistics is the same for every node,
+// whatever its weight.
 func (r Round) review() field {
 	return field{name: "review", length: r.Shape.Scalars,
 		bounds: constantBounds(-review.MaxDigit, review.MaxDigit),
@@ -180,13 +181,13 @@ func (r Round) review() field {
 }
 
 // meanFields returns the section of a masked training update that holds the n scalars to be
-// averaged over nodes. The update stores each scalar as a high and a low 23-bit part, both
-// multiplied by the node's weight. The parts are joined into one number. That number is rounded to
-// a multiple of `unit`; weightedField explains why.
+// averaged over nodes. The update splits each scalar into a high part and a 23-bit low part, and
+// multiplies both by the node's weight. The section joins the parts into one number, which it
+// rounds to a multiple of `unit`. See weightedField for the reason for rounding.
 func meanFields(n int, unit uint64) field {
 	shift := bits.TrailingZeros64(unit)
-	// Each scalar is stored as a high and a low part. `digit` is the number of bits that the low
-	// part still has after rounding.
+	// Each scalar is stored as a high and a low part. Rounding drops the lowest bits of the low
+	// part, and `digit` is the number of bits that remain.
 	digit := bits.TrailingZeros64(fedavg.MaxQ) - shift
 	return field{name: "scalars", length: n,
 		bounds: func(weight uint64) (minN, maxN int64) {

@@ -20,8 +20,8 @@ type columnWarning struct {
 // Add records a warning about an unknown value in the given column and row. Rows are counted from
 // 0. `why` explains why the value is unknown, and `taken` describes what the model used instead.
 func (u *Warnings) Add(column string, row int, why, taken string) {
-	// Callers report all values of one column before the next column, so only the last entry can be
-	// for this column.
+	// Callers add all warnings for one column before they move on to the next. If this column
+	// already has an entry, it must therefore be the last one.
 	if n := len(u.columns); n > 0 && u.columns[n-1].name == column {
 		u.columns[n-1].values++
 		return

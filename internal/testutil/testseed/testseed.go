@@ -56,8 +56,8 @@ func Of(t testing.TB) uint64 {
 
 // Reader returns a deterministic replacement for crypto/rand.Reader. Its bytes depend on the seed,
 // the test, the given name and the number of earlier calls with that name. Nodes and coordinators
-// with different names therefore do not affect each other's random numbers. A restarted one gets
-// new random numbers, so it does not repeat a key or nonce.
+// with different names therefore do not affect each other's random numbers. After a restart, a node
+// or coordinator gets new random numbers, so it never repeats a key or nonce.
 func Reader(t testing.TB, name string) io.Reader {
 	t.Helper()
 	return stateOf(t).stream(t.Name(), name)

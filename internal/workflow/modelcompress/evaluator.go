@@ -20,8 +20,8 @@ type evaluator struct {
 	// with the teacher's predictions, and quality gates are not checked.
 	labelled   bool
 	metricRows []schemas.Row // extra labelled rows, used only for the metrics; may be nil
-	// owned is used for recommenders. For each row, it lists the items that the customer already
-	// had. If the field is nil, the evaluate method computes it from the rows.
+	// `owned` lists, for each row, the items that the customer already had. It is used only for
+	// recommenders. If it is nil, the `evaluate` method computes it from the rows.
 	owned [][]int32
 
 	teacher *evaluation

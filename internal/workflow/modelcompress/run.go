@@ -88,9 +88,8 @@ func (p *Plan) hint(ctx context.Context, name string) (string, error) {
 	case p.planFor(name) != p:
 		return "an n-gram model knows only the words in its training data; provide more texts with " +
 			"--public (labels are not needed)", nil
-	// When distilling from a teacher's recorded predictions, students are the only variants. The
-	// usual hint, which suggests skipping the student, would leave no variant, so give different
-	// advice.
+	// The usual hint suggests skipping the student model. That is not possible when distilling from
+	// a teacher's recorded predictions, because students are then the only variants.
 	case p.recorded != nil:
 		return "record the teacher's predictions for more rows, or try a larger --student or more " +
 			"--student-epochs", nil
@@ -100,8 +99,8 @@ func (p *Plan) hint(ctx context.Context, name string) (string, error) {
 	return gate.Hint(name, true), nil
 }
 
-// pruningHint halves the pruning percentage until the variant passes its quality gate, and returns
-// a hint with the result.
+// pruningHint returns advice for a pruned variant that failed its quality gate. It repeatedly
+// halves the pruning percentage, and suggests the first percentage that passes the gate.
 func (p *Plan) pruningHint(ctx context.Context) (string, error) {
 	const name = model.VariantPrunedInt8
 	spec, requested := p.maker.Spec, p.maker.Spec.PrunePercent

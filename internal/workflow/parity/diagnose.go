@@ -51,9 +51,9 @@ func (c *comparison) wrongOutputKind() string {
 	return ""
 }
 
-// wrongRowOrder returns a hint if the original model's predictions match the imported model's but
-// are listed in a different order. It returns "" otherwise, and also if there are so few rows that
-// a match could be coincidence.
+// wrongRowOrder returns a hint if the original and the imported model have the same predictions,
+// but in a different order. Otherwise it returns "". It skips the check for very few rows, because
+// the predictions could then match by coincidence.
 func (c *comparison) wrongRowOrder() string {
 	const minRows = 10
 	if len(c.Rows) < minRows {
@@ -90,8 +90,8 @@ func (c *comparison) unmatchedCategories(column string) string {
 	return ""
 }
 
-// missingLinkFunction detects an imported model that outputs the logarithm of the original's
-// predictions.
+// missingLinkFunction returns a hint if the imported model seems to output the logarithm of the
+// original model's predictions. Otherwise it returns "".
 func (c *comparison) missingLinkFunction() string {
 	var linearError, expError float64
 	for i, want := range c.want {
@@ -109,8 +109,9 @@ func (c *comparison) missingLinkFunction() string {
 type input struct {
 	*schemas.Column
 	index int // index of the column's value in a row
-	// `coded` is true if the column's categories are numbers, such as store 205, and the model
-	// receives the number itself. Otherwise the model receives the category's index in the schema.
+	// `coded` is true if the column's categories are numeric codes, such as shop number 205, and
+	// the model receives the code itself. Otherwise the model receives the category's index in the
+	// schema.
 	coded bool
 }
 
@@ -125,8 +126,8 @@ func inputsOf(s *schemas.Schema, codes []string) (all []input) {
 	return all
 }
 
-// swappedColumns looks for two numeric columns that reproduce the original's predictions when they
-// are swapped.
+// swappedColumns returns a hint if two numeric columns seem to be mixed up. It swaps each pair of
+// columns, and checks whether the imported model then agrees with the original model.
 func (c *comparison) swappedColumns(differing []int) string {
 	const triedRows, maxColumns = 8, 60
 	numbers := slices.DeleteFunc(inputsOf(c.Model.Schema, c.Mapping.Codes),
@@ -170,7 +171,8 @@ type groupCount struct{ rows, differing float64 }
 // is 0 if all rows match or all rows mismatch.
 func (t groupCount) squaredError() float64 { return t.differing * (1 - t.differing/t.rows) }
 
-// missingValue replaces NaN when rows are grouped by the value of a column.
+// missingValue is the map key that stands for a missing value (NaN) when rows are grouped by a
+// column's value.
 const missingValue = -1
 
 // suspectColumn finds the column whose values best explain which rows mismatch, and returns a hint
@@ -223,9 +225,9 @@ func (in input) hint(whereMissing bool) string {
 	return text + "list its categories in the model's order and with the model's spelling"
 }
 
-// misreadCodes returns a hint if a column holds numbers, such as store numbers, but the imported
-// model receives their indices or hashes instead. Such a column can make the prediction of every
-// row differ from the original model's.
+// misreadCodes returns a hint if a column of numeric codes, such as shop numbers, is encoded
+// wrongly. The imported model then receives an index or a hash instead of the code itself. This can
+// make every prediction differ from the original model's.
 func (c *comparison) misreadCodes() string {
 	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
 		if how := in.encodingMismatch(); how != "" {

@@ -6,21 +6,23 @@ import (
 	"slices"
 )
 
-// In the split search, a weight is a sum of Hessians. A row weighs 1 in regression, and at most 1/4
-// per class in classification.
+// In the search for splits, the weight of a set of rows is the sum of their Hessians. A row's
+// Hessian is 1 in regression, and at most 1/4 per class in classification.
 const (
 	// minChildHessian is the minimum sum of Hessians on each side of a split.
 	minChildHessian = 1
-	// smoothing makes rare categories less extreme in the search for a categorical split. The
-	// search sorts the categories by gradient sum / (Hessian sum + smoothing).
+	// smoothing reduces the influence of rare categories on the search for a categorical split. The
+	// search sorts the categories by gradientSum / (hessianSum + smoothing).
 	smoothing = 10
-	// categoryPenalty is subtracted from the gain of a categorical split, once per category. It is
-	// the average gain that a category yields by chance when it is unrelated to the label. Its
-	// value is (E|z|)² for a standard normal z, in units of the gradient variance.
+	// categoryPenalty is subtracted from the gain of a categorical split, once per category. Even a
+	// category that is unrelated to the label yields some gain by chance, and the penalty is the
+	// average of that gain. In units of the gradient variance, this average is (E|z|)² for a
+	// standard normal z.
 	categoryPenalty = 2 / math.Pi
 )
 
-// splitSearch finds the best splits in the summed histograms of one step.
+// splitSearch finds the best splits for tree nodes. It uses the gradient histograms that were
+// summed over all updates in one training step.
 type splitSearch struct {
 	*paramView
 	stepPlan
@@ -29,9 +31,10 @@ type splitSearch struct {
 	minWeight float64 // minimum sum of Hessians on each side of a split
 	noise     float64 // gradient variance per unit of Hessian
 
-	// The fields below describe the current tree node and input. `sums` holds one histogram for
-	// each gradient that is used to choose splits (see maxSplitGradients). The gradients are
-	// centred, so each histogram's gradients add up to 0.
+	// The fields below describe the tree node and input feature that are being examined. `sums`
+	// holds their histograms. A model may have several gradients per row, and each gradient that is
+	// used to choose splits has its own histogram (see maxSplitGradients). The gradient sums in
+	// each histogram are centred, so that they add up to 0.
 	sums  [maxSplitGradients][]gradSums
 	all   sideSums
 	order []int
@@ -65,8 +68,8 @@ func (s *splitSearch) bestSplit(level, place int) (best split) {
 	return best
 }
 
-// load reads one input's histogram for a tree node from the summed updates. It reports whether the
-// tree node's sum of Hessians is large enough for a split.
+// load reads the histogram of one input feature at one tree node from the summed updates. It
+// reports whether that tree node has a large enough sum of Hessians to be split.
 func (s *splitSearch) load(h histogramLayout, level, place int) bool {
 	for k := range s.splitGradients {
 		at := s.histogramsOffset() + 2*(h.sentOffset+(k<<level+place)*h.sentCells)
@@ -158,10 +161,13 @@ func (s *splitSearch) bestThreshold(h histogramLayout, limit float64) (best spli
 	return best, limit
 }
 
-// bestSubset finds the best split of an unordered input. Only splits with a gain above `limit` are
-// considered. It sorts the categories by their Newton step and tries each cut point in that order
-// (Fisher 1958). From each gain it subtracts the gain expected by chance, which grows with the
-// number of categories. Categories without rows go to the side with the larger sum of Hessians.
+// bestSubset finds the best split of a categorical input feature. It considers only splits with a
+// gain above `limit`.
+//
+// It sorts the categories by the ratio of gradient sum to Hessian sum, and tries each cut point in
+// that order (Fisher 1958). Some gain is expected by chance, especially with many categories, so
+// that amount is subtracted from each split's gain. Categories without rows go to the side with the
+// larger sum of Hessians.
 func (s *splitSearch) bestSubset(h histogramLayout, limit float64) (best split, gain float64) {
 	s.ratio = resize(s.ratio, h.cells)
 	for _, cells := range s.sums[:s.splitGradients] {

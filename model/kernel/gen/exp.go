@@ -51,8 +51,8 @@ func (g *generator) timesPower(n, x reg.VecVirtual) {
 		g.VSCALEFPS(n, x, x)
 		return
 	}
-	// 2^n may not fit in a float32, so split n into two halves and multiply by each power of two in
-	// turn.
+	// 2^n may not fit in a float32. Split n into two halves, a and b, and multiply x by 2^a and
+	// then by 2^b.
 	half, bias := g.vec(), g.words(127)
 	g.VCVTPS2DQ(n, n)
 	g.VPSRAD(operand.Imm(1), n, half)
@@ -134,8 +134,8 @@ func (g *generator) tanh() {
 			g.VMULPS(x, x, square)
 			g.polynomial(square, p, tanhNumerator...)
 			g.polynomial(square, q, tanhDenominator...)
-			// Divide before multiplying by x. The quotient is about 1 when x is near 0, so a
-			// subnormal x loses no precision.
+			// Compute the quotient P/Q first, and then multiply it by x. For x near 0 the quotient
+			// is about 1, so a subnormal x loses no precision.
 			g.VDIVPS(q, p, p)
 			g.VMULPS(x, p, p)
 			w.put(p, "dst")

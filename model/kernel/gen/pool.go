@@ -5,8 +5,8 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// pools emits the forward and backward max-pooling kernels for one row of windows. Each lane
-// handles one channel.
+// pools emits the forward and backward max-pooling kernels. Both kernels process one row of pooling
+// windows, with one channel in each SIMD lane.
 func (g *generator) pools() {
 	const sizes = "columns, channels, kernel, step, width int"
 	g.begin("maxPool", "func(dst, src *float32, "+sizes+")",

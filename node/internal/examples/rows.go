@@ -17,15 +17,15 @@ type rows struct {
 	selection
 	days *dayFilter // nil unless a private job reads only recent days
 
-	// stamped makes rows.read compute each selected row's position in time order (the `at` field),
-	// even if the filter does not need it.
+	// If `stamped` is true, rows.read always computes each selected row's position in time order,
+	// even if the filter does not need it. The position is stored in the `at` field.
 	stamped bool
 	// `at` is the current row's position in time order. It is valid while rows.read passes that row
 	// to its callback.
 	at stamp
-	// tag is an optional function that classifies a row by its position in time order. The `tags`
-	// field holds its result for every row of the batch that rows.each or rows.inOrder is passing
-	// to a callback.
+	// `tag` is an optional function that classifies a row by its position in time order. While
+	// rows.each or rows.inOrder passes a batch to a callback, the `tags` field holds the function's
+	// result for each row of that batch.
 	tag  func(stamp) uint8
 	tags []uint8
 
@@ -40,16 +40,16 @@ type rows struct {
 
 // filter selects rows of a table.
 type filter struct {
-	// part is the split to select. The special value trainAndValidation selects those two splits
-	// together. If `part` is empty, the filter selects the rows that a private job trains on.
+	// `part` is the split to select. The special value trainAndValidation selects both the training
+	// and the validation split. An empty value selects the rows that a private job trains on.
 	part  store.Part
 	from  stamp // rows before this point in time order are skipped
 	first int64 // rows that arrived before this time are skipped
 	until int64 // rows that arrived after this time are skipped
-	raw   bool  // if true, rows are neither converted to nor filtered by the job's schema
+	raw   bool  // if true, the job's schema is not used to convert or filter rows
 
-	// firstPosition breaks ties among rows whose arrival time equals the `first` field. Such a row
-	// is selected only if its storage position is at least firstPosition.
+	// firstPosition applies to rows that arrived exactly at the time in the `first` field. Such a
+	// row is selected only if its storage position is at least firstPosition.
 	firstPosition uint64
 }
 
@@ -129,8 +129,8 @@ func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, e
 	return s, nil
 }
 
-// count returns the rows that match a filter. It reads a block only if the block's metadata is not
-// enough to count its matches.
+// count builds the selection of rows that match a filter, by counting the matches in each block. It
+// reads a block's rows only if the count cannot be derived from the block's metadata.
 func (r *Reader) count(f filter) (*rows, error) {
 	s := &rows{Reader: r, selection: selection{filter: f, counts: make([]int32, r.snapshot.Blocks())}}
 	lossy := (r.isLossy() || r.second.isLossy()) && !f.raw
@@ -175,9 +175,10 @@ func (r *Reader) countIn(block int, part store.Part) int {
 	return r.snapshot.CountIn(block, part)
 }
 
-// read passes every selected row of a block to the callback, with `mine` set to true. If the schema
-// has item histories, it also passes the unselected rows, with `mine` set to false, because
-// histories are built from all rows. A row is valid only until the callback returns.
+// read passes every selected row of a block to the callback, with the `mine` argument set to true.
+// Item histories are built from all rows. If the schema has such histories, the callback therefore
+// also receives the unselected rows, with `mine` set to false. A row is valid only until the
+// callback returns.
 func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	if s.part == "" && !s.snapshot.TrainsPrivately(block) {
 		return nil
@@ -264,8 +265,9 @@ func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
 	return failed
 }
 
-// each passes all rows to the callback, one batch at a time, including their item histories. If
-// `held` is true, the callback also receives the items that each row's customer already had.
+// each passes all rows to the callback, one batch at a time. The rows include their item histories.
+// If the `held` argument is true, the callback also receives a list for each row: the items that
+// the row's customer already had.
 func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error) error {
 	if !s.gathers {
 		return s.inOrder(s.rowsThatFit(min(s.maxBytes/8, inOrderBytes)),

@@ -60,22 +60,22 @@ func (f *Follower) LacksRecalls() bool {
 	return f.verified.lost != nil
 }
 
-// hasLostConfirmation reports whether the node confirmed an order before it lost its file of
-// orders. It infers this from the coordinators' list of unconfirmed orders. f.mu must be held.
+// hasLostConfirmation reports whether the node had already confirmed an order when it lost its file
+// of orders. It infers this from the coordinators' list of unconfirmed orders. f.mu must be held.
 //
-// A confirmed erasure must not run again: the node owner may have cancelled it since, or the erased
-// customer may have come back.
+// The check prevents a confirmed erasure from running twice. Since the first run, the node's owner
+// may have cancelled the erasure, or the erased customer may have returned.
 func (f *Follower) hasLostConfirmation(number uint64) bool {
 	open := f.announced.GetUnanswered()
 	at, listed := slices.BinarySearch(open, number)
-	// The coordinators list at most maxConfirmationBatch unconfirmed orders. If the list is full
-	// and this order would come after its end, the order's absence does not prove that it was
-	// confirmed.
+	// An order that is not in the list of unconfirmed orders has normally been confirmed. However,
+	// the list is cut off after maxConfirmationBatch entries, so it says nothing about orders
+	// beyond that point.
 	return f.verified.lost != nil && !listed && at < maxConfirmationBatch
 }
 
-// logIsComplete reports whether the federation has never been restored from a backup, so that the
-// audit log cannot have lost orders.
+// logIsComplete reports whether the audit log is certain to contain all orders. This is the case if
+// the federation has never been restored from a backup.
 func (f *Follower) logIsComplete() bool {
 	roster, ok := f.Roster()
 	return ok && audit.RestoreBefore(roster.Version) == 0
@@ -96,9 +96,9 @@ func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.behind, f.verified.lost = false, nil
-	// The coordinators have now sent all orders again. Any erasure order that is still missing must
-	// have been lost from the audit log too. Forget it, or the node would wait for it after every
-	// restart.
+	// The coordinators have now sent all their orders again. If an erasure order is still missing,
+	// the audit log must have lost it too. Forget such an order, or the node would wait for it
+	// after every restart.
 	f.verified.entries = slices.DeleteFunc(f.verified.entries,
 		func(e *entry) bool { return !e.Taken && e.Recall == nil && e.Answer == nil })
 	if err := f.verified.save(); err != nil {

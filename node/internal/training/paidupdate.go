@@ -33,11 +33,12 @@ func paidFor(t *choirv1.Task) string {
 }
 
 // savePaidUpdate caches a noised update for which privacy budget has been spent, so that another
-// attempt at the round can reuse it. `rest` is normally the strategy's state. If training failed,
-// `update` is empty and `rest` is the error text.
+// attempt at the round can reuse it. The `rest` argument is normally the strategy's state. If
+// training failed, `update` is empty and `rest` is the error text.
 //
-// Nothing is cached if each node adds only a share of the noise. Such an update must not appear in
-// two sums, because averaging those sums would reduce the other nodes' noise.
+// Nothing is cached if each node adds only a share of the noise, because the update must then never
+// be reused. If it were part of two sums, an attacker could average them to reduce the noise that
+// the other nodes added.
 func (w *Trainer) savePaidUpdate(t *choirv1.Task, s *ParsedJob, update, rest []byte) error {
 	if mechanism.SharesNoise(s.Privacy) {
 		return nil

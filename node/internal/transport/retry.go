@@ -14,14 +14,14 @@ import (
 const (
 	MinBackoff        = 50 * time.Millisecond
 	MaxInitialBackoff = 2 * time.Second // cap on the backoff at the start of an outage
-	// Later in an outage, the delay between retries grows to an eighth of the outage's duration so
-	// far. The delay is normally capped at outageBackoff. Some failures, such as rejected TLS
-	// handshakes, still transfer data. To limit that traffic, the cap rises with the bytes
-	// transferred, up to refusedBackoff.
+	// As an outage continues, the delay between retries grows to an eighth of the time since the
+	// outage began. The delay is normally capped at outageBackoff. However, even failed calls can
+	// transfer data, such as a rejected TLS handshake. To limit that traffic, the cap rises with
+	// the number of bytes transferred. It never exceeds refusedBackoff.
 	outageBackoff  = 30 * time.Second
 	refusedBackoff = time.Hour
-	// backoffPerByte raises the cap on the retry delay for each byte that the failed calls
-	// transferred. This limits retry traffic to 0.9 MB a day.
+	// backoffPerByte limits retry traffic to 0.9 MB a day. The maximum retry delay grows by this
+	// amount for each byte that the failed calls transferred.
 	backoffPerByte = 100 * time.Millisecond
 )
 
@@ -41,10 +41,10 @@ type route struct {
 	wait  time.Duration // the next backoff delay
 }
 
-// errGoBack makes an upload return to the coordinator that already has part of its data
-// (route.first). This happens when the upload has failed over to a second coordinator and gets a
-// response from it. The response shows that the network works again, so the first coordinator is
-// worth another try.
+// errGoBack makes an upload go back to its first coordinator (route.first), which already has part
+// of the data. The error is used when the upload has failed over to a second coordinator, and that
+// coordinator responds. This shows that the network works again, so the first coordinator is worth
+// another try.
 var errGoBack = errors.New("another coordinator has already received part of the upload")
 
 // retry calls f for each coordinator in turn until f succeeds, f fails permanently or ctx is done.

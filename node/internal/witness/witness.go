@@ -1,15 +1,15 @@
 // Package witness lets a node detect forks and rollbacks of the audit log. The node stores the
-// newest log head that a majority of the coordinators signed, and accepts another head only with a
-// consistency proof. The log may restart from a backup only after a restore that the federation's
-// root signed. Witness is the entry point.
+// newest log head that a majority of the coordinators signed. It accepts another head only with a
+// proof that the two are consistent. The one permitted rollback is a restore from a backup, which
+// must be signed with the federation's root key. [Witness] is the entry point.
 //
-// A single coordinator cannot fake a fork, because evidence of a fork consists of two heads, each
-// signed by a majority, and a valid proof that they conflict. An invalid or missing proof, or a
-// head that is merely older, is treated like any other failed call.
+// A single coordinator cannot fake a fork. Evidence of a fork needs two heads that are each signed
+// by a majority, and a valid proof that they conflict. An invalid proof, a missing proof or an
+// outdated head is treated as an ordinary failed call.
 //
-// A witness can check only the heads that it receives. If coordinators show a different history to
-// each group of nodes, this is detected when people compare the nodes' stored heads with an audit
-// bundle.
+// A node can check only the heads that it receives, so it cannot tell if the coordinators show
+// other nodes a different history. To detect that, people must compare the nodes' stored heads with
+// an audit bundle.
 package witness
 
 import (
@@ -59,8 +59,8 @@ type Witness struct {
 	Distrust func(audit.Record) *refusal.Error
 
 	file sealedfile.Mirrored
-	// `lost` is the error that Open found if the file of log heads and its spare copy are both
-	// damaged or missing; see Witness.Loss.
+	// `lost` holds the error from Open if neither the file of log heads nor its spare copy could be
+	// loaded. See Witness.Loss.
 	lost error
 	// kept holds the stored log heads, or nil if the node has none yet. The value is replaced as a
 	// whole and never modified in place.
@@ -87,8 +87,8 @@ func (w *Witness) Open(dir string) error {
 	}
 	// This cannot fail, because the Check callback above has already decoded the same data.
 	kept, _ := audit.DecodeKeptHeads(file)
-	// Use the saved log heads only if the node knows the root certificate under which they were
-	// stored. Otherwise they are left over from an earlier enrolment.
+	// The saved log heads name a root certificate. Use them only if the node knows that
+	// certificate. Otherwise they are left over from an earlier enrolment.
 	if _, ok := w.Roots().Find(kept.Root); ok {
 		w.kept.Store(&kept)
 	}
@@ -185,8 +185,8 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) er
 	})
 }
 
-// Notify passes the log head from a poll reply to Run. The head is not stored, because only one
-// coordinator has signed it. It only prompts Run to request a head that a majority has signed.
+// Notify tells the Run method about the log head in a poll reply. Only one coordinator has signed
+// that head, so it is not stored. Instead, Run requests a head that a majority has signed.
 func (w *Witness) Notify(head []byte) {
 	select {
 	case <-w.announced:
@@ -203,12 +203,12 @@ func (w *Witness) Notify(head []byte) {
 // refreshInterval, unless the federation has just been restored from a backup.
 func (w *Witness) Run(ctx context.Context) {
 	var (
-		// `settled` is the latest announced log head that the node has already caught up with. If a
-		// poll reply announces this head again, no request is needed.
+		// `settled` is the latest log head from a poll reply that the node has already caught up
+		// with. If another poll reply has the same head, the node need not request a newer one.
 		settled audit.Head
 		asked   time.Time
-		// `restore` identifies the federation's most recent restore from a backup, as known when
-		// the node last requested a log head.
+		// `restore` identifies the federation's most recent restore from a backup. It is updated
+		// each time the node requests a log head.
 		restore uint64
 	)
 	for {
@@ -241,9 +241,9 @@ func (w *Witness) refresh(ctx context.Context) error {
 		if !v.isEmpty() {
 			req.Sizes = []uint64{v.Newest.Head.Size}
 		}
-		// `verdict` is the result of checking the last reply. It is kept separately because the
-		// callback returns nil if the coordinator's log is merely behind, which should not count as
-		// a failed call.
+		// `verdict` is the result of checking the last reply. The callback below cannot always
+		// return this result. If a coordinator's log is merely out of date, the callback returns
+		// nil, so that the call does not count as failed.
 		var verdict error
 		err := w.ProveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply != nil {
@@ -290,8 +290,9 @@ func (w *Witness) update(ctx context.Context, f func(*view) error) error {
 	if w.lost != nil {
 		return err
 	}
-	// A write error is only logged, because a full disk must not block a recall order. Until the
-	// next successful write, the node checks new log heads against the one in memory.
+	// Log a write error instead of returning it, because a full disk must not stop the node from
+	// accepting a recall order. The node still has its newest log head in memory, and checks later
+	// heads against that copy.
 	if err := w.file.Write(file); err != nil {
 		w.Log.Warn("failed to save the audit log head", "error", err)
 	}

@@ -84,9 +84,9 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
 			w.Trainer.Records.HasEvaluated(t.Job.Name, t.Model) {
-			// The node has evaluated this model before, perhaps in a void round whose sum was
-			// unmasked. The same evaluation must never be part of two sums, so send an empty
-			// evaluation.
+			// The node has evaluated this model before. That evaluation may already be part of an
+			// unmasked sum, for example in a void round. It must never be part of a second sum, so
+			// send an empty evaluation.
 			clear(u.Evaluations)
 			work.Withheld = true
 		}
@@ -127,9 +127,11 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	})
 }
 
-// prepareForSets configures a masked round for a job that has fixed sets of nodes. It records in r
-// whether evaluations are summed separately from the rest of the update. It records in `work`
-// whether this node has validation rows.
+// prepareForSets configures a masked round for a job that has fixed sets of nodes. It sets two
+// fields:
+//
+//   - r.SeparateEvaluations: whether evaluations are summed separately from the rest of the update
+//   - work.Validates: whether this node has validation rows
 func (w *Worker) prepareForSets(
 	t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work,
 ) {
@@ -178,10 +180,11 @@ func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// DeclineUnconfirmed is called after each poll. It handles the masked updates that the node sent
-// before a restart, and whose outcome is unknown. If the poll returned no task (t is nil), the node
-// declines the attempts of all these updates. Otherwise it forgets the updates that belong to the
-// task's job, because the new task supersedes them.
+// DeclineUnconfirmed handles masked updates that the node sent before a restart, and whose outcome
+// is unknown. It is called after each poll, with the task t that the poll returned.
+//
+// If t is nil, the node declines every attempt for which it sent such an update. Otherwise it
+// forgets the updates for t's job, because the new task supersedes them.
 func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 	w.unconfirmed = slices.DeleteFunc(w.unconfirmed, func(key *choirv1.RoundKey) bool {
 		if t == nil {
@@ -193,13 +196,13 @@ func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
 
 // UploadInBackground sends the masked updates of other jobs while the node works on a task, so that
 // those jobs need not wait for the task to finish. It runs until ctx is done. It returns true if it
-// sent an update, whose outcome must then still be recorded.
+// started an upload. The outcome of that upload has not been recorded yet.
 func (w *Worker) UploadInBackground(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
 		if proto.Equal(t.Key, task) {
-			// The update belongs to the current task, so let the task upload it. ctx is about to
-			// end, which would interrupt an upload that started here. Resuming that upload would
-			// cost an extra round trip.
+			// Leave this update for the current task to upload. An upload that started here would
+			// be interrupted, because ctx is about to end, and resuming it would cost an extra
+			// round trip.
 			break
 		}
 		err := w.uploadSpooled(ctx, t)

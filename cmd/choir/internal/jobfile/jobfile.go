@@ -69,10 +69,10 @@ type Submission struct {
 	Model      []byte              // initial model file of an external model, or nil
 	Encoders   encoderloader.Files // the encoders that the schema names
 	SchemaFile string
-	Resolved   bool // true if the architecture or the number of rounds was set by default
+	Resolved   bool // true if the job uses a default architecture or a default number of rounds
 
 	source
-	zoneOmitted bool // true if the time zone was dropped for older nodes or coordinators
+	zoneOmitted bool // true if the schema's time zone was removed to support older choir versions
 }
 
 // source holds a job file as the user wrote it, and the inputs for resolving its defaults.
@@ -87,21 +87,21 @@ type source struct {
 	// imported is true if choir can run the external model natively. The job's releases then have
 	// variants.
 	imported bool
-	// codecMayBeDefault is true if the adaptive codec, which compresses updates, may be turned on
-	// without the job file asking for it.
+	// codecMayBeDefault is true if updates may be compressed with the adaptive codec by default,
+	// even though the job file does not ask for it.
 	codecMayBeDefault bool
-	// coarseMayBeDefault is true if a tree model may use coarse histograms without the job file
-	// asking for them.
+	// coarseMayBeDefault is true if a tree model may use smaller, less detailed (coarse) histograms
+	// by default, even though the job file does not ask for them.
 	coarseMayBeDefault bool
 	// hadCodec is true if the file updates an existing job that already uses the adaptive codec.
 	hadCodec bool
 }
 
-// Read reads a job file or an experiment file, and the files that it refers to. Paths in the file
-// are relative to the file's directory. A path that is set in the Overrides replaces the file's
-// path. Read prints notes to stderr.
+// Read reads a job file or an experiment file, and the files that it refers to. Paths in the job
+// file are relative to its directory. Paths in the `given` argument override those in the job file.
+// Read prints notes to stderr.
 //
-// The job gets the default settings for a federation that runs the current version of choir. Call
+// The job's default settings assume that the federation runs the current version of choir. Call
 // Negotiate to adapt them to a federation with older versions.
 func Read(path string, given Overrides, stderr io.Writer) (*Submission, error) {
 	return ReadContext(context.Background(), path, given, stderr)
@@ -180,8 +180,8 @@ func newSubmission(
 		fmt.Fprintf(stderr, "%s: with %s, the job runs %d round instead of %d\n", path,
 			jobspec.Declare(s.Spec).Family.Name, s.Spec.Rounds, j.Rounds)
 	}
-	// jobspec.View cannot fail here. If it could, the `resolve` call above would already have
-	// failed.
+	// Ignore the error. Anything that makes jobspec.View fail would already have made the earlier
+	// call to `resolve` fail.
 	view, _ := jobspec.View(&j.Settings, s.schema)
 	if note := jobspec.UnusedColumnsNote(view); note != "" {
 		fmt.Fprintf(stderr, "%s: %s\n", path, note)

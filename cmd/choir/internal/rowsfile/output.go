@@ -85,10 +85,11 @@ type SchemaSource struct {
 	Flags        *Flags
 	Schema       string // path of the user's schema; if empty, a schema is inferred
 	Draft        infer.DraftOptions
-	// Owner is the name of the column that identifies each row's customer. NoOwner means that there
-	// is no such column, and "" means that the column is detected automatically. DraftShared uses
-	// this field to infer a schema. If the user supplies a schema, the schema must agree with this
-	// field.
+	// Owner is the name of the column that identifies each row's customer. The value NoOwner means
+	// that there is no such column. If Owner is empty, the column is detected automatically.
+	//
+	// The DraftShared function uses this field when it infers a schema. A schema that the user
+	// supplies must agree with this field.
 	Owner string
 	// Period optionally names a column that identifies a span of time, such as the year. An
 	// inferred schema ignores this column unless its values are times.
@@ -120,9 +121,9 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Option
 	return d.Read, o.WriteIfChanged(SchemaFile, d.Text)
 }
 
-// ignorePeriod makes an inferred schema ignore the named column, which identifies a span of time
-// such as the year. Future rows would have values in that column that no model has seen. It reports
-// whether it changed the schema.
+// ignorePeriod makes an inferred schema ignore the named column, and reports whether the schema
+// changed. The column identifies a span of time, such as the year. It is ignored because future
+// rows will have values that the model never saw in training.
 func ignorePeriod(d *infer.Draft, name string) bool {
 	s := d.Schema
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {

@@ -34,7 +34,8 @@ type Tx struct {
 
 	added     []*ImportRecord // new imports, in the order in which they were added
 	appenders []*Appender
-	hints     map[FeedbackKey]uint64 // new feedback index entries: each key's block number
+	// new entries for the feedback index: the block that holds each feedback row
+	hints map[FeedbackKey]uint64
 
 	ownBlobs map[uint64]bool // blobs that this transaction created and still uses
 	// pending holds the ciphertexts of the transaction's blobs that have not been written to the
@@ -99,8 +100,8 @@ func (db *DB) tryEdit() *Tx {
 
 // Begin starts a transaction without taking the edit lock, so other transactions can commit
 // concurrently. Until Lock is called, the transaction may only add new imports and rewrite the
-// blocks of those imports. While the transaction is open, the only permitted change to the table's
-// schema is an extension.
+// blocks of those imports. While the transaction is open, the table's schema may be extended but
+// not changed in any other way.
 func (db *DB) Begin() *Tx {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -125,9 +126,9 @@ func (db *DB) BeginRestore() (*Tx, error) {
 	return tx, nil
 }
 
-// HoldStaging calls f, and prevents transactions created by Begin from starting or ending until f
-// returns. It passes true to f if any such transaction is in progress. The function f must not wait
-// for the edit lock.
+// HoldStaging calls f. While f runs, no transaction can be started with DB.Begin, and no such
+// transaction can end. The argument of f is true if one of them is open. f must not wait for the
+// edit lock.
 func (db *DB) HoldStaging(f func(open bool) error) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -173,7 +174,8 @@ func (tx *Tx) Lock(ctx context.Context) error {
 	return tx.assumeSchema()
 }
 
-// Base returns the state on which the transaction is based. Lock updates it.
+// Base returns the table state on which the transaction is based. Calling Tx.Lock replaces that
+// state with the latest one.
 func (tx *Tx) Base() *State { return tx.base.state }
 
 // Schema returns the schema of the transaction's rows, or nil if the table has no schema.
@@ -272,9 +274,9 @@ func (tx *Tx) Rewrite(rows *Rows) error {
 	return tx.write(old.ImportID, &rows.Batch)
 }
 
-// Hide stores which rows of a block are hidden (Meta.Hidden), without rewriting the block's data.
-// Other edits to the rows are not saved. If the set of hidden rows changes and is not empty
-// afterwards, the commit invalidates open snapshots.
+// Hide saves which rows of a block are hidden (Meta.Hidden), without rewriting the block's data. It
+// saves no other edits to the rows. Committing a change to the hidden rows invalidates open
+// snapshots, unless the block has no hidden rows left.
 func (tx *Tx) Hide(rows *Rows) error {
 	old, err := tx.sourceOf(rows)
 	if err != nil {

@@ -24,9 +24,9 @@ import (
 // This file implements the backfill for tables without a key column. Tables with a key column do
 // not need it, because an import replaces their rows.
 
-// mayGainOwners reports whether importing the file of import r a second time could fill in missing
-// row owners. This is possible if the schema has changed since r was imported, and some rows of r
-// lack an owner.
+// mayGainOwners reports whether importing a file again could fill in missing row owners. r is the
+// file's earlier import. The result is true if the schema has changed since that import, and some
+// of the imported rows lack an owner.
 func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -54,10 +54,10 @@ func importHasRow(sn *engine.Snapshot, id string, such table.Predicate) bool {
 	return false
 }
 
-// ownerBackfill fills in the missing row owners of stored rows. It copies each owner from a row of
-// the imported file whose other values are equal. The stored rows keep their import, split and
-// arrival time. If several rows differ only in their owner, it does not matter which stored row
-// gets which owner.
+// ownerBackfill fills in the missing owners of stored rows. For each stored row, it finds a row in
+// the imported file that has the same values in the other columns, and copies that row's owner. The
+// stored row keeps its import, split and arrival time. If several rows differ only in their owner,
+// it does not matter which stored row gets which owner.
 type ownerBackfill struct {
 	tx   *table.Tx
 	file *stagedRows
@@ -84,9 +84,10 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 		func(b *engine.Block) bool { return n.old != nil && b.ImportID != n.old.ID })
 	lacks, kinds := missingIdentifiers(n.tx.Schema()), map[string]bool{}
 	err = n.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
-		// Find out which combinations of key and owner columns are missing from the stored rows.
-		// Rows that lack none of these columns are included only if the same file is being imported
-		// again. For a different file, the check for overlapping files handles such rows.
+		// A stored row may lack values in some of its key and owner columns. Collect each distinct
+		// combination of missing columns. The empty combination (nothing missing) is collected only
+		// if the same file is being imported again. For a new file, complete rows are left to the
+		// separate check for duplicate rows.
 		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) &&
 			!kinds[string(names)] {
 			kinds[string(names)] = true
@@ -110,9 +111,11 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 }
 
 // pair matches stored rows with equal rows of the file, and copies the missing owners from the
-// file. It handles only stored rows that lack the columns in `names`. It skips an import whose rows
-// might match only by coincidence. It returns the number of matched rows, or 0 if no owner was
-// copied.
+// file. It handles only stored rows that lack the columns listed in `names`. It skips any earlier
+// import whose rows might match only by coincidence.
+//
+// It returns the number of matched rows. If the file is new and supplies no missing owner, it
+// returns 0.
 func (n *ownerBackfill) pair(
 	ctx context.Context, blocks []*engine.Block, names string, counts table.Predicate,
 ) (int, error) {
@@ -161,8 +164,8 @@ func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorte
 	})
 }
 
-// write copies owner values into the stored rows, and rewrites each affected block once. The values
-// are in `gains`, which ownerBackfill.collect fills and which must not be empty.
+// write copies owner values into the stored rows, and rewrites each affected block once. The
+// `gains` argument holds the values that ownerBackfill.collect found. It must not be empty.
 func (n *ownerBackfill) write(ctx context.Context, gains *sorter.Sorter) error {
 	var rows engine.Rows
 	err := gains.Each(func(r *sorter.Record) (err error) {

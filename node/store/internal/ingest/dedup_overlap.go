@@ -20,8 +20,9 @@ import (
 // table may gain a key column later. An import then copies each key from the file to the stored row
 // that has the same values.
 
-// Overlap selects what happens if a file without keys duplicates rows of an earlier import. The
-// empty value leaves the choice to the node's policy; the store itself treats it as OverlapAllow.
+// Overlap selects what happens if a file has no key column and repeats rows of an earlier import.
+// If the value is empty, the node's policy decides. The store itself treats an empty value as
+// OverlapAllow.
 type Overlap string
 
 // The values of Overlap.

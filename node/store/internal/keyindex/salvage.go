@@ -38,9 +38,9 @@ func IsWhole(values Values, name string, names []string) bool {
 	return x.Each(func(Entry) error { return nil }) == nil
 }
 
-// Salvage passes each readable entry of the named index to the callback, and then removes the
-// index. It visits the index's sorted runs from newest to oldest. `names` must list every name in
-// `values` that has the index's name as a prefix.
+// Salvage passes each readable entry of an index to the callback, and then removes the index. It
+// visits the index's sorted runs from newest to oldest. The `names` argument must list every stored
+// value whose name starts with the index's name.
 func Salvage(values Values, name string, names []string, do func(Entry) error) (Loss, error) {
 	x, err := Open(values, name)
 	listed := err == nil && len(x.runs) > 0

@@ -131,9 +131,9 @@ func (b *Backup) writeValues(out *frameWriter) error {
 	if err := policy.LostTombstones(); err != nil {
 		return err
 	}
-	// These are the current tombstones, whereas the rows come from an earlier snapshot. The two
-	// cannot disagree, because an erasure that finished in between would invalidate the snapshot
-	// and make the backup fail.
+	// Write the current tombstones, although the rows come from an earlier snapshot. This is safe:
+	// if an erasure had finished since the snapshot was taken, it would have invalidated the
+	// snapshot, and the backup would fail.
 	if stones := policy.Tombstones(); len(stones) > 0 {
 		out.writeValue(table.TombstonesValue, stones.Encode())
 	}

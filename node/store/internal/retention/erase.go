@@ -51,11 +51,11 @@ func (n Node) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
 		})
 }
 
-// destroyOrdered destroys the rows of the given erasures, and marks the erasures as finished. It
-// rotates a table's encryption keys even if the table has no such rows now, because the table may
-// have held some that were overwritten later.
+// destroyOrdered destroys the rows that the given erasures apply to, and marks the erasures as
+// finished. It rotates a table's encryption keys even if no row matches, because matching rows may
+// have been stored earlier and then overwritten.
 //
-// Pass true for `hidden` if hideOrdered has already marked all affected rows as erased. Only the
+// Set the `hidden` argument if hideOrdered has already marked all matching rows as erased. Only the
 // marked rows are then examined.
 func (n Node) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := n.withOrdered(ctx, orders, func(pass *table.RowPass, ordered table.Predicate) error {
@@ -100,8 +100,8 @@ func (n Node) passOwned(ctx context.Context, f func(*table.RowPass) error) error
 var ErrNotErased = errors.New("this id was not erased on this node")
 
 // Lift relaxes the tombstone of an erased customer, so that the customer's new rows are accepted
-// even if they have no timestamp. If `earlier` is true, rows from before the erasure are accepted
-// too.
+// even if they have no timestamp. If the `earlier` argument is true, rows dated before the erasure
+// are accepted too.
 func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 	who, err := forget.Named(id)
 	if err != nil {

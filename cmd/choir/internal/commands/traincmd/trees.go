@@ -13,7 +13,8 @@ type treesFlags struct {
 	Bins  int `help:"With --model trees: candidate split thresholds per numeric column in each round, 2 to 255. Default: 32." placeholder:"N"`
 }
 
-// checkTrees rejects network flags with --model trees, and tree flags with any other model.
+// checkTrees rejects flags that do not apply to the chosen model. Neural network flags cannot be
+// used with `--model trees`, and tree flags cannot be used without it.
 func (c *Command) checkTrees() error {
 	switch trees := c.Model == model.TreesName; {
 	case !trees && c.treesFlags != treesFlags{}:

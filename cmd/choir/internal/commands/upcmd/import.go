@@ -24,10 +24,12 @@ import (
 	"choir.example/node/store"
 )
 
-// importRows applies the schema to each node and imports the shop's file, unless that has been done
-// already. The files of the shops in reimport are always imported. On the first start, a rejected
-// file is fatal, because the first model should be trained on all shops. On later starts it is only
-// a warning, because the other nodes must keep serving.
+// importRows applies the schema to each shop's node and imports the shop's file, unless that has
+// been done already. For the shops listed in `reimport`, it always imports the file.
+//
+// On the first start, a rejected file is a fatal error, because the first model should be trained
+// on all shops. On later starts it causes only a warning, because the other nodes must keep
+// serving.
 func (d *deployment) importRows(ctx context.Context, reimport []string) error {
 	var refused, missing []string
 	first, loaded := d.state.Job.Name == "", 0
@@ -90,10 +92,10 @@ func (d *deployment) warnAboutHashedTexts() {
 	}
 }
 
-// warnAboutUnlistedValues checks the files that several shops share, and warns about rows that
-// belong to no shop. It reads each file once, using the settings of a shop whose import has not
-// failed. It skips a file that passed this check at the previous start, unless the file or
-// shops.yaml has changed.
+// warnAboutUnlistedValues warns if a data file that several shops share has rows that belong to no
+// shop. It reads each file once, with the format options of a shop whose import succeeded. A file
+// that passed this check at the previous start is checked again only if the file or shops.yaml has
+// changed.
 func (d *deployment) warnAboutUnlistedValues(ctx context.Context, failed []string) error {
 	listed, err := json.Marshal(d.shopsFile)
 	if err != nil {
@@ -204,9 +206,9 @@ func (d *deployment) importIfNew(
 	return d.saveImportState(s, had)
 }
 
-// applyEdits handles a shop whose entry in shops.yaml has been edited while its data file is
-// unchanged. If values were added to the shop's row filter, it imports the rows with those values.
-// It does not import the other rows again, because they may have been corrected since their import.
+// applyEdits handles a shop whose entry in shops.yaml has changed but whose data file has not. If
+// the shop's row filter lists new values, it imports the rows with those values. It does not import
+// the other rows again, because the node's copies of them may have been corrected in the meantime.
 func (d *deployment) applyEdits(ctx context.Context, s *shop, had importState) error {
 	now, old := had, had.Imported
 	now.Read = s.Read
@@ -253,13 +255,13 @@ func (s nodeContents) hasLaterImport(digest string) bool {
 	return len(s.files) > 0 && s.files[len(s.files)-1] != digest
 }
 
-// fileDigest returns the digest of the data file that was last imported. It covers the whole file,
-// whereas the digest in `Rows` also depends on the shop's row filter.
+// fileDigest returns the digest of the whole data file that was last imported. Unlike the digest in
+// the `Rows` field, it does not depend on the shop's row filter.
 func (had importState) fileDigest() string { return cmp.Or(had.File, had.Rows) }
 
-// optionsFor returns the options for reading the file with the given digest. It turns off `as_is`
-// if that option was already used for a different version of the file. The option skips data
-// validation, so it must apply to one version only.
+// optionsFor returns the options for reading the file with the given digest. The `as_is` option
+// skips data validation, so it may apply to only one version of a file. optionsFor turns it off if
+// it was already used for a different version.
 func (had importState) optionsFor(file string, read dialects.Options) dialects.Options {
 	read.AsIs = read.AsIs && (!had.Read.AsIs || file == had.fileDigest())
 	return read

@@ -66,9 +66,9 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	if err != nil {
 		return err
 	}
-	// The invitation contains a join token, and a file loses its permissions when it is sent by
-	// email. Make the file readable only by its owner again. A failure is harmless, because the
-	// token works only once.
+	// The invitation file contains a secret join token, so make it readable only by its owner. It
+	// may have lost its permissions when it was sent by email. An error here is harmless, because
+	// the token works only once.
 	_ = osfile.Restrict(c.Invitation)
 	dir, err := filepath.Abs(cmp.Or(c.Dir, filepath.Join(filepath.Dir(c.Invitation), inv.Name)))
 	if err != nil {
@@ -91,8 +91,8 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 	return err
 }
 
-// errLeft makes choir join exit after the node has left the federation, because choir node leave
-// waits for the node's directory to be unlocked.
+// errLeft makes `choir join` exit after the node has left the federation. Exiting unlocks the
+// node's directory, which `choir node leave` is waiting for.
 var errLeft = errors.New("the node has left")
 
 // member is a machine that joins the federation with an invitation.
@@ -232,8 +232,9 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	return err
 }
 
-// dialect returns the invitation's format options (d), after clearing those that the user has
-// overridden with flags. The node's table saves the values of these flags on the first import.
+// dialect returns a copy of the invitation's format options (d). It clears every option that the
+// user has overridden with a flag, because the first import saves the flag's value in the node's
+// table instead.
 func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""
@@ -255,8 +256,9 @@ func (c *JoinCommand) dialect(d dialects.Dialect) *dialects.Dialect {
 func (c *JoinCommand) saveDefaultNode(m *member) (flag string) {
 	flag = " --config " + cli.ShellQuote(m.configPath())
 	if folder, err := upfolder.Find(); err != nil || folder != "" && c.Context == "" {
-		// Inside a choir up directory, commands select one of that directory's shops by default, so
-		// the user must pass --config to select the joined node.
+		// Inside a directory that belongs to `choir up`, commands use one of that directory's shops
+		// by default. The user must therefore pass --config to select the node that has just
+		// joined.
 		return flag
 	}
 	if err := localnode.RememberConfig(c.ContextFlag, m.configPath()); err != nil {

@@ -71,8 +71,8 @@ func (d *deployment) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	gap := gapBetween(has.Privacy, d.privacy)
 	if s.Name == d.jobOnDisk.Name && d.state.Job == d.jobOnDisk && s.Update != nil &&
 		s.Update.Waits == "" && !gap.needsNewJob {
-		// The job has already been updated from the current job.yaml, and the update takes effect
-		// before its next round. No protection is missing in that case.
+		// An update with the settings in job.yaml has already been submitted, and it takes effect
+		// before the job's next round. The job therefore lacks no privacy protection.
 		return protectionGap{}, nil
 	}
 	return gap, nil
