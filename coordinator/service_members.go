@@ -99,8 +99,8 @@ func (c operatorsService) createToken(ctx context.Context, role seal.Role,
 	token.Officers = s.OfficerKeys()
 	hash, uses := token.SecretHash(), req.Uses
 	if uses == 1 {
-		// Store a single-use token with Uses set to 0. That has the same meaning as 1, and older
-		// coordinators can read it.
+		// In the Raft log, both 0 and 1 mean a single-use token. Store 0, because older
+		// coordinators can read that form.
 		uses = 0
 	}
 	err = c.proposer.Commit(ctx,

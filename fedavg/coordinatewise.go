@@ -9,9 +9,8 @@ import "choir.example/model/kernel"
 //   - lanes: the number of coordinates in the block, which may be smaller in the last block;
 //   - tile: a matrix with one row per vector and one column per coordinate, which f may modify.
 func forEachTile(vectors [][]int32, f func(at, lanes int, tile []int32)) {
-	// `together` is the number of tiles (blocks of coordinates from all vectors) that are filled at
-	// a time. Filling several at once is faster, because each vector is read in longer sequential
-	// runs.
+	// This many tiles are filled in one pass over the vectors. Filling several tiles at once is
+	// faster, because more of each vector is read sequentially.
 	const together = 8
 	size, length := len(vectors)*kernel.Lanes, len(vectors[0])
 	all := make([]int32, together*size)

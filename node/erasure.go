@@ -66,9 +66,9 @@ func (n *Node) EraseOwner(ctx context.Context, id string) (*store.Owned, error) 
 	return n.eraser.Erase(ctx, id)
 }
 
-// EraseOwnerless applies to tables that have an owner column. It destroys the rows and cached
-// predictions in which that column is empty, and returns their counts. If confirm is false, it only
-// counts them.
+// EraseOwnerless destroys the rows and cached predictions whose owner column is empty, and returns
+// their counts. It skips tables that have no owner column. If `confirm` is false, it returns the
+// counts without destroying anything.
 func (n *Node) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
 	return n.eraser.Ownerless(ctx, confirm)
 }

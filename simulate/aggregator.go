@@ -19,9 +19,9 @@ import (
 type aggregator interface {
 	// needsAllUpdates reports whether the `add` method needs all updates of a round at once.
 	needsAllUpdates() bool
-	// add sums a round's updates. It also returns their total size in bytes. The caller must not
-	// use the updates afterwards. The method may store the next round's quantisation step sizes in
-	// m. It returns secagg.ErrWrapped if a masked sum overflows.
+	// add returns the sum of a round's updates, and the total size of the updates in bytes. It
+	// returns secagg.ErrWrapped if a masked sum overflows. It may also store the next round's
+	// quantisation step sizes in m. The caller must not use the updates afterwards.
 	add(m *mathRound) (sum *fedavg.Sum, sent int64, err error)
 	// dropoutStep is called for a node that drops out of a round. It returns the step of the secure
 	// aggregation protocol at which that happens, or "" if the node drops out at the start.
@@ -118,7 +118,7 @@ func (c *secureAggregator) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure
 		if err != nil {
 			return nil, 0, fmt.Errorf("%s: %w", u.Node, err)
 		}
-		// h holds a copy of the update, so the original can be freed.
+		// Keep only the copy of the update (h), so that the original's memory can be freed.
 		held[u.Node], m.updates[i].Update = h, nil
 		members = append(members, secagg.Member{Name: u.Node, Weight: h.Weight()})
 	}

@@ -128,9 +128,9 @@ func (t *transition) readBatch(
 }
 
 // sharedUpdate looks for duplicate update digests in a round. It returns the first node in
-// `accepted` whose update has the same digest as another node's, or "" if there is none. Valid
-// updates always differ, because each contains its node's name. An audit would therefore reject a
-// duplicate.
+// `accepted` whose update has the same digest as another node's, or "" if there is none. A
+// duplicate is invalid and would fail an audit, because every valid update contains the name of its
+// own node.
 func (r *Round) sharedUpdate(accepted []audit.Accepted) string {
 	// Build the lookup map from the new batch rather than from the whole round, which may have
 	// thousands of updates.

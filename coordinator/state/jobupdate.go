@@ -48,8 +48,8 @@ type Update struct {
 	NeedsRegrouping bool `json:",omitempty"`
 }
 
-// UpdateOf converts a SubmitJob command that changes a job's settings to an Update. It sets only
-// Spec, Renews and Reshapes, because the other fields depend on the job's state.
+// UpdateOf returns the job update that a SubmitJob command requests. It sets only the fields
+// `Spec`, `Renews` and `Reshapes`. The other fields depend on the job's state.
 func UpdateOf(c *choirv1.SubmitJob) *Update {
 	// The error is ignored because a valid specification can always be encoded.
 	spec, _ := proto.MarshalOptions{Deterministic: true}.Marshal(c.Spec)
@@ -95,15 +95,16 @@ func (j *Job) HasUpdate(c *choirv1.SubmitJob) bool {
 }
 
 // restsAsPlanned reports whether a job is idle until its next regularly scheduled run. It returns
-// false if the job is waiting to retry a run that failed or that too few nodes evaluated.
+// false if the job is waiting to retry a run. A run is retried if it failed, or if too few nodes
+// evaluated its model.
 func (j *Job) restsAsPlanned() bool {
 	return j.Wakes > 0 && j.Ending.Owed > 0 && j.Ending.Failed+j.Ending.Held == 0
 }
 
-// Owed returns the time at which a recurring job's next run is due, in Unix milliseconds. Failed
-// runs do not advance this time, so it may be in the past. Owed returns 0 during the job's first
-// run. If pending new settings lengthen the interval between runs (every_ms), the longer interval
-// is used.
+// Owed returns the time at which a recurring job's next run is due, in Unix milliseconds. It
+// returns 0 during the job's first run. The time may be in the past, because failed runs do not
+// advance it. If pending new settings increase the interval between runs (every_ms), Owed uses the
+// new interval.
 func (s *State) Owed(j *Job) int64 {
 	owed := cmp.Or(j.Ending.Owed, j.Wakes)
 	if j.Update == nil || !j.restsAsPlanned() || s.WhyUpdateWaits(j) != "" {
@@ -156,8 +157,8 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	return nil
 }
 
-// checkUpdate returns an error if the job cannot be updated to the new job terms. `was` holds the
-// current terms. It is nil if the audit log has no terms for the job.
+// checkUpdate returns an error if the job's terms cannot be changed from the current ones (`was`)
+// to the new ones (`terms`). `was` is nil if the audit log has no terms for the job.
 func (j *Job) checkUpdate(was, terms *audit.JobTerms) error {
 	switch spec := j.MustSpec(); {
 	case j.Final != "":
@@ -213,9 +214,9 @@ func (j *Job) applyDecisionToUpdate(d *audit.Decision) {
 	}
 }
 
-// interruptForUpdate is called when an operator continues a job. The job may have stopped in the
-// middle of a run while new settings were pending. Those settings then take effect without waiting
-// for the run to finish.
+// interruptForUpdate is called when an operator continues a stopped job. If the job stopped in the
+// middle of a run, any pending new settings are marked to take effect without waiting for that run
+// to finish.
 func (j *Job) interruptForUpdate() {
 	if j.Update != nil && j.Wakes == 0 {
 		u := *j.Update
@@ -224,8 +225,8 @@ func (j *Job) interruptForUpdate() {
 	}
 }
 
-// UpdateAwaitsApproval reports whether the job's pending update needs an officer's approval. Until
-// then, the job continues under its approved terms.
+// UpdateAwaitsApproval reports whether the job's pending new settings need an officer's approval.
+// Until they are approved, the job continues under its current terms.
 func (s *State) UpdateAwaitsApproval(j *Job) bool {
 	return j.Update != nil && j.Update.Beyond && !j.Update.Approved && j.Approved != "" &&
 		audit.NeedsApproval(s.Policy.Required, s.Ledger, j.Name)
@@ -269,15 +270,15 @@ func (s *State) whyUpdateIsBlocked(j *Job) string {
 	return ""
 }
 
-// BetweenRuns reports whether a job's settings can be replaced now. New settings normally wait
-// until the current run has finished. They do not wait for a run that has not closed any round,
-// because that run might never make progress under the old settings.
+// BetweenRuns reports whether a job's settings can be replaced now. Normally, the current run must
+// finish first. A run that has not closed any round is an exception, because it might never make
+// progress under the old settings.
 func (j *Job) BetweenRuns() bool {
 	if j.Active() != nil || j.Wakes > 0 {
 		return j.Wakes > 0
 	}
-	// No round has closed yet. A job with an external trainer gets its initial model in its first
-	// round, so the new settings must wait for that round.
+	// No round has closed yet. If the job uses an external trainer, the new settings must wait for
+	// the first round, because that round produces the job's initial model.
 	if j.lastClosed() == nil {
 		return !j.Declared().Family.Has(capability.Trainer) || !j.Statistics.IsZero()
 	}
@@ -303,14 +304,14 @@ func (j *Job) lastClosed() *Round {
 	return nil
 }
 
-// UpdateNeedsPlan reports whether a job needs a run plan (review.Plan) for the first run after its
-// pending new settings take effect. A plan makes nodes discard the local state that they kept for
-// the old strategy. It also lets round numbers continue after an unfinished run. Only nodes with
-// protocol version 4 or later support plans.
+// UpdateNeedsPlan reports whether the first run under a job's pending new settings needs a run plan
+// (review.Plan). A plan makes nodes discard the local state that they kept for the old strategy. A
+// plan also lets the round numbering continue from an unfinished run. Plans require nodes with
+// protocol version 4 or later.
 func (j *Job) UpdateNeedsPlan() bool {
 	var was, now struct{ Strategy, Compression json.RawMessage }
-	// Decoding errors are ignored. An error leaves the fields empty, so they count as changed if
-	// the other specification sets them.
+	// Decoding errors are ignored. If a specification cannot be decoded, its strategy and
+	// compression are compared as if they were unset.
 	_ = json.Unmarshal(j.MustSpec().Algorithm, &was)
 	_ = json.Unmarshal(j.Update.MustSpec().Algorithm, &now)
 	return j.Wakes == 0 || j.Update.Reshapes || !bytes.Equal(was.Strategy, now.Strategy) ||
@@ -321,20 +322,19 @@ func (j *Job) UpdateNeedsPlan() bool {
 // the leader can propose it.
 const actionUpdate = "update"
 
-// BeginUpdate returns the command that applies a job's pending new settings and makes the job's
-// next run due. `time` is the leader's current time in Unix milliseconds.
+// BeginUpdate returns the command that applies a job's pending new settings. The command also marks
+// the job's next run as due. `time` is the leader's current time in Unix milliseconds.
 func BeginUpdate(job string, time int64, term uint64) *choirv1.Command {
 	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: job, Action: actionUpdate, TimeMs: time, Term: term,
 	}}}
 }
 
-// beginUpdate makes a job's pending new settings take effect, replacing its specification and
-// terms.
+// beginUpdate applies a job's pending new settings, replacing its specification and terms.
 //
-// Changing the settings must not give a private job an extra run. If a private job's current run
-// has already closed a round, the job therefore waits a full interval (every_ms) before it runs
-// again.
+// A private job must not gain an extra run from a change of settings. If the change interrupts a
+// run that has already closed a round, a private job waits a full interval (every_ms) before its
+// next run.
 func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	u := j.Update
 	if u == nil || c.Term != t.term || t.WhyUpdateWaits(j) != "" || !j.BetweenRuns() ||

@@ -136,9 +136,9 @@ func (t *transition) requireOfficer(c *choirv1.RequireOfficer) error {
 // beginOversight must be called before each change to the officers' policy. Before the very first
 // change, it writes the protocol version to the audit log.
 //
-// A verifier needs the version to know which rules on approving releases were in force. These rules
-// have no effect until there is a policy, so the record is not needed earlier. Delaying it keeps
-// the log readable by older versions of choir for as long as possible.
+// The version tells an audit log verifier which rules on approving releases were in force. It is
+// not needed earlier, because those rules apply only once there is a policy. Writing the version
+// this late keeps the log readable by older versions of choir for as long as possible.
 func (t *transition) beginOversight() {
 	if t.Policy == (Policy{}) {
 		t.recordProtocol()

@@ -7,9 +7,10 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// Withheld returns the reason why no variant of the release was published, or "" if at least one
-// was. It reports the reason for the float32 variant. That variant is the reference for the quality
-// gates, so it fails only if its primary metric, such as the AUC, could not be computed.
+// Withheld returns "" if any variant of the release was published. Otherwise it returns the reason
+// why the float32 variant was not published. The quality gates compare all other variants with the
+// float32 one. The float32 variant itself is withheld only if its primary metric, such as the AUC,
+// could not be computed.
 func (r Release) Withheld() string {
 	for _, v := range r.Variants {
 		if v.Published {
@@ -55,9 +56,9 @@ func (j *Job) Notes() (notes []string) {
 	return append(notes, trend.Note(evidence, longer))
 }
 
-// SchemaNotes returns a note for the user if the job's schema has changed but nodes still serve a
-// model that uses the old schema. The job's status reports how many rows do not fit the new schema.
-// Without the note, users could assume that these counts also apply to the served model.
+// SchemaNotes returns a note for the user if nodes still serve a model that predates a change to
+// the job's schema. The note prevents a misreading of the job's status, which counts the rows that
+// do not fit the new schema. Those counts do not apply to the served model.
 func (s *State) SchemaNotes(j *Job) []string {
 	r, ok := s.Baseline(j.MustSpec())
 	first := r

@@ -7,7 +7,8 @@ const (
 	// OpaqueSpecs means that a job's schema and layers are validated when the job is submitted, and
 	// no longer when a coordinator applies the Raft log.
 	OpaqueSpecs Feature = V2
-	// ContinueFailed lets a failed job be continued without adding rounds to those it had planned.
+	// ContinueFailed lets an operator continue a failed job without raising its planned number of
+	// rounds.
 	ContinueFailed Feature = V2
 	EarlyStopping  Feature = V2 // early stopping, and releasing the best round's model
 	RecurringJobs  Feature = V2 // jobs retrain periodically

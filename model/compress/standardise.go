@@ -10,10 +10,13 @@ import (
 )
 
 // This file standardises a model's raw inputs before the model is compressed. Raw inputs, such as
-// an age and an income, can differ by orders of magnitude, and so can their weights. All inputs of
-// a row share one int8 scale, so the age would be rounded to 0. All weights of an output also share
-// one scale, so the income's small weight would be rounded to 0. Pruning would remove that weight
-// first, too.
+// an age and an income, can differ by orders of magnitude, and so can their weights. Without
+// standardisation, compression would lose the small values:
+//
+//   - All inputs of a row share one int8 scale, so the age would be rounded to 0.
+//   - All weights of an output share one int8 scale, so the income's small weight would be rounded
+//     to 0.
+//   - Pruning would remove the income's small weight first.
 
 // inputScale describes the distribution of a model input by its mean and its spread (`size`). The
 // spread is similar to a standard deviation: no value is more than a few spreads from the mean.
@@ -22,8 +25,8 @@ type inputScale struct{ mean, size float32 }
 var unitScale = inputScale{0, 1}
 
 // withStandardisedInputs returns a network and parameters that compute the same function as the
-// model, but standardise raw inputs before each dense layer that reads them. For a model without
-// raw inputs, it returns the network and parameters unchanged.
+// model. The new network standardises raw inputs before they reach a dense layer. If the model has
+// no raw inputs, its own network and parameters are returned.
 func withStandardisedInputs(m *model.Model) (*model.Network, []float32, error) {
 	if m.Schema == nil || m.Schema.Inputs() != schemas.InputsRaw || len(m.Params) != m.Network.Size() {
 		return m.Network, m.Params, nil
@@ -88,8 +91,9 @@ func inputScales(m *model.Model) []inputScale {
 	return out
 }
 
-// outputScales returns the mean and spread of each output of a layer. If the layer combines several
-// inputs into one output, as a dense layer does, it assumes a mean of 0 and a spread of 1.
+// outputScales returns the mean and spread of each output of a layer. Some layers, such as dense
+// layers, combine several inputs into one output. Their outputs are assumed to have a mean of 0 and
+// a spread of 1.
 func outputScales(
 	l model.LayerSpec, info model.LayerInfo, params []float32, known map[string][]inputScale,
 ) (out []inputScale) {

@@ -10,10 +10,10 @@ func boolToInt(flag bool) int {
 	return 0
 }
 
-// tiledDots builds an implementation of AddDots from assembly kernels. It converts each input row
-// to float64 once, and pads it with zeros to whole SIMD vectors. Each call of `tile` then computes
-// 4 × `rows` dot products. If too few input rows remain for the last call, the last row is
-// repeated.
+// tiledDots builds an implementation of AddDots from assembly kernels. The implementation converts
+// each input row to float64 once, and pads the row with zeros to a whole number of SIMD vectors.
+// Each call of the kernel `tile` computes a block of 4 × `rows` dot products. An incomplete final
+// block is filled by repeating the last input row.
 func tiledDots(
 	widen func([]float64, []int32), tile func(dst *[16]int64, a, b *[4]*float64, n int), rows int,
 ) func([]int64, [][]int32, []float64) {
@@ -107,8 +107,8 @@ func (p *product) flags() int {
 // vectors. The kernels at indices 0 and 2 also compute one partial vector.
 var fullVectors = [6]int{0, 1, 1, 2, 4, 8}
 
-// masked reports whether the matrix product kernel at index w of fullVectors ends in a partial SIMD
-// vector. The unused lanes of that vector are masked.
+// masked reports whether matrix product kernel w ends in a partly used SIMD vector, whose unused
+// lanes must be masked. w is an index into fullVectors.
 func masked(w int) bool { return w == 0 || w == 2 }
 
 // tiled computes the matrix product a·b with the given assembly kernels. `width` is the number of
@@ -133,9 +133,9 @@ func (p *product) tiled(tiles [][6]tile, width int) {
 // and maxBlock floats.
 const maxDepth, maxBlock = 256, 1 << 17
 
-// once computes the matrix product one time, ignoring p.repeat. The columns of p.a may be grouped
-// into blocks (see Strided). If a block has more than maxDepth columns, each block is multiplied
-// separately.
+// once computes a single matrix product, ignoring the repetitions in p.repeat. The columns of the
+// left matrix (p.a) may be grouped into blocks (see Strided). Blocks that are wider than maxDepth
+// columns are multiplied one at a time.
 func (p *product) once(tiles [][6]tile, width int) {
 	block, blocks := p.blocks()
 	if blocks == 1 || block <= maxDepth {
@@ -153,15 +153,15 @@ func (p *product) once(tiles [][6]tile, width int) {
 }
 
 // cut computes a large matrix product p.a × p.b in parts that fit in the cache. It splits p.b by
-// rows and by columns. If the columns of p.a are stored in several blocks (see Strided), each block
-// stays within one part.
+// rows and by columns. The columns of p.a may be grouped into blocks (see Strided), and such a
+// block is never split between parts.
 func (p *product) cut(tiles [][6]tile, width int) {
 	if p.k <= maxDepth && p.n <= maxBlock/maxDepth {
 		p.rows(tiles, width)
 		return
 	}
 	block, blocks := p.blocks()
-	unit := 1 // Matrix b is split at multiples of this many rows.
+	unit := 1 // Matrix b may be split only at multiples of `unit` rows.
 	if blocks > 1 {
 		unit = block
 	}
@@ -191,9 +191,10 @@ func (p *product) cut(tiles [][6]tile, width int) {
 	}
 }
 
-// shallowDepth is the largest inner dimension k at which a matrix product counts as shallow. The
-// gradient of a small batch is one example. A shallow product selects its assembly kernels once for
-// several groups of rows. Selecting them for every group would take a tenth of its running time.
+// shallowDepth is the largest inner dimension k at which a matrix product counts as shallow. For
+// example, computing the gradient of a small batch is a shallow product. For such a product, the
+// assembly kernels are selected once for several groups of rows. Selecting them for every group
+// would take a tenth of the running time.
 const shallowDepth = 64
 
 // rows splits the product's rows into as few stripes (groups of rows) as possible, with similar

@@ -38,21 +38,22 @@ func (n regressionTask) interval(row []float32) (low, high float64) {
 	return n.stats.Value(min(row[1], row[2])), n.stats.Value(max(row[1], row[2]))
 }
 
-// Indices into Evaluation.Sums for a numeric label. Each entry is a sum over all examples. In
-// order, the entries sum:
+// These constants index Evaluation.Sums for a numeric label. In order, the entries hold the
+// following totals over all examples:
 //
 //   - the absolute errors
 //   - the squared errors
 //   - the labels, minus their mean
 //   - the squares of those centred labels
-//   - the exponent of the scale (see below)
+//   - the base-2 exponent of the label scale
 //   - the number of prediction intervals
 //   - the number of intervals that contain the true label
 //   - the widths of the intervals
 //
-// Errors and labels are divided by a scale, so that the sums work for labels of any magnitude. The
-// scale is the label's standard deviation, rounded up to a power of two. The sumIntervals entry
-// also stores the remainders of the squared errors; see remainders.go.
+// The label scale is the label's standard deviation, rounded up to a power of two. Errors and
+// labels are divided by this scale, so that the sums work for labels of any magnitude.
+//
+// The sumIntervals entry also stores extra precision for the squared errors; see remainders.go.
 const (
 	sumAbsErrors = iota
 	sumSquares
@@ -69,7 +70,7 @@ const (
 	errorGrid        = 1 << 20 // errors and labels are summed in units of 2^-20
 	squareGrid       = 1 << 14 // squares are summed in units of 2^-14
 	maxError         = 1 << 6  // errors are capped at this many standard deviations
-	exponentBias     = 1 << 10 // keeps the exponents in sumExponents positive
+	exponentBias     = 1 << 10 // added to each exponent in sumExponents to make it positive
 	correctTolerance = .2      // maximum relative error of a prediction that counts as correct
 )
 
@@ -111,8 +112,9 @@ func (n regressionTask) Measure(outputs, y []float32) (e model.Evaluation) {
 // clampError caps x at maxError. NaN becomes maxError.
 func clampError(x float64) float64 { return eval.CapLoss(x, maxError) }
 
-// unit returns the scale in which errors are summed, and the label's mean. The scale is 2^exponent,
-// which is the label's standard deviation rounded up to a power of two.
+// unit returns the exponent of the label scale, and the label's mean. Errors are divided by this
+// scale before they are summed. The scale (2^exponent) is the label's standard deviation, rounded
+// up to a power of two.
 func (n regressionTask) unit() (exponent int, mean float64) {
 	mean, deviation := eval.LabelScale(n.stats)
 	_, exponent = math.Frexp(deviation)
@@ -211,8 +213,8 @@ func (n regressionTask) Score(outputs, y []float32) ([]Value, error) {
 	return fromSums(n, outputs, y)
 }
 
-// Within reports whether the variant's RMSE exceeds the reference's RMSE by at most `ppm` parts per
-// million.
+// Within reports whether a variant's RMSE is acceptably close to the reference model's. The
+// variant's RMSE may be higher by at most `ppm` parts per million.
 func (regressionTask) Within(reference, variant *model.Evaluation, ppm int64) bool {
 	if len(reference.Sums) != numberSums || len(variant.Sums) != numberSums {
 		return false

@@ -58,8 +58,9 @@ func explainDecodeError(err error, body []byte, into any) error {
 	return fmt.Errorf("body: %w", err)
 }
 
-// unknownField finds the first JSON field in value that type t lacks, and returns its location and
-// name. It is needed because encoding/json has no error type for unknown fields.
+// unknownField searches decoded JSON (`value`) for a field that the Go type t does not have. It
+// returns the location and name of the first such field. The search is needed because encoding/json
+// has no error type for unknown fields.
 func unknownField(where string, value any, t reflect.Type) (in, field string) {
 	switch value := value.(type) {
 	case []any:

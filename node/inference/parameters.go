@@ -20,9 +20,9 @@ func (r *inferRequest) question() predictor.Request {
 		Candidates: parameter(r.Parameters, predictor.Candidates)}
 }
 
-// warnUnknownParameters adds a warning for unknown parameters. They are not an error, because the
-// protocol allows clients and proxies to add their own, and earlier versions of choir accepted any
-// parameter.
+// warnUnknownParameters adds a warning if the request has unknown parameters. An unknown parameter
+// is not an error, because the protocol lets clients and proxies add their own. Earlier versions of
+// choir also accepted any parameter.
 func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
 	object, ok := r.Parameters.(map[string]any)
 	if list, isList := r.Parameters.([]any); !ok && r.Parameters != nil && (!isList || len(list) > 0) {

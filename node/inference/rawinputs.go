@@ -14,11 +14,11 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// A table with grow: true accepts values that its schema does not list yet, such as a new category.
-// A parsed row cannot represent such a value, so the prediction cache keeps the original value next
-// to the row. The value is added to the table's schema only when feedback for the prediction
-// arrives. Feedback requires the bearer token, so a client without the token cannot change the
-// schema.
+// A table with the setting `grow: true` accepts values that its schema does not list yet, such as a
+// new category. A parsed row cannot represent such a value, so the prediction cache keeps the
+// original value next to the row. The value is added to the table's schema only when feedback for
+// the prediction arrives. Feedback requires the bearer token, so a client without the token cannot
+// change the schema.
 
 // rawInput is an input value as the client sent it. It is kept if the parsed row cannot represent
 // the value, as with an unknown category.
@@ -36,8 +36,9 @@ const maxRawInputBytes = 256
 // unknown categories, unknown ids and out-of-range numbers. `columns` holds the values as the
 // client sent them.
 //
-// `warnings` is true if parsing produced any warnings. If it is false, only open categories
-// (Column.Open) are searched, because no other column replaces a value without a warning.
+// `warnings` is true if parsing produced any warnings. Only an open category column (Column.Open)
+// can lose a value without a warning. If there were no warnings, all other columns are therefore
+// skipped.
 func replacedValues(
 	s *schemas.Schema, in inputs, columns []schemas.Values, rows []schemas.Row, warnings bool,
 ) (sent []rawInput) {
@@ -63,9 +64,10 @@ func replacedValues(
 	return sent
 }
 
-// mayBeReplaced reports whether parsing may have replaced an input value, given the parsed value x.
-// An out-of-range number is clamped to the column's minimum or maximum, and an unknown category or
-// id becomes NaN. For a sequence, x is only the first element, so the result is always true.
+// mayBeReplaced reports whether the parsed value x could be a replacement for the value that the
+// client sent. Parsing clamps an out-of-range number to the column's minimum or maximum, and turns
+// an unknown category or id into NaN. The result is always true for a sequence, because x is only
+// its first element.
 func mayBeReplaced(c *schemas.Column, x float64) bool {
 	switch c.Kind {
 	case schemas.Numeric:
@@ -132,9 +134,10 @@ func unpackRawInputs(packed schemas.Row) (sent []rawInput, err error) {
 	return sent, d.Decode(&sent)
 }
 
-// inputRestorer puts the values that a client originally sent back into a prediction's rows, before
-// feedback stores the rows in a table with grow: true. A value can be lost at two points: when the
-// request is parsed with the release's schema, and when the row is converted to the table's schema.
+// inputRestorer restores the values that a client originally sent in a prediction request. It is
+// used when feedback stores the prediction's rows in a table with the setting `grow: true`. A value
+// can have been lost in two steps: parsing the request with the release's schema, or converting the
+// row to the table's schema.
 type inputRestorer struct {
 	growth *growth.Growth
 	p      *prediction
@@ -153,8 +156,8 @@ func newInputRestorer(g *growth.Growth, p *prediction) (*inputRestorer, error) {
 	return a, nil
 }
 
-// restore puts the client's original values for row n of a prediction back into `row`, which uses
-// the table's schema. It skips columns that the table does not have.
+// restore copies into `row` the values that the client originally sent for row n of the prediction.
+// `row` uses the table's schema, so values for columns that the table lacks are skipped.
 func (a *inputRestorer) restore(n int, row schemas.Row) error {
 	own := a.growth.Schema()
 	if !own.Grow {
@@ -172,8 +175,8 @@ func (a *inputRestorer) restore(n int, row schemas.Row) error {
 }
 
 // onlyInRelease returns the values that may have been lost when row n was converted from the
-// release's schema to the table's schema. An example is a category that only the release's schema
-// lists so far.
+// release's schema to the table's schema. For example, a category is lost if the release's schema
+// lists it but the table's schema does not.
 func (a *inputRestorer) onlyInRelease(n int, row schemas.Row) (lost []rawInput) {
 	release, own := a.p.model.Schema, a.growth.Schema()
 	end := 0

@@ -26,8 +26,8 @@ const (
 
 var outcomes = []string{OutcomeDone, OutcomeCancelled, OutcomePartial, OutcomeLost}
 
-// Erasure gaps are the reasons why a node may be unable to erase all of a customer's rows. No gap
-// depends on which customer is being erased.
+// Erasure gaps are the reasons why a node may be unable to erase all of a customer's rows. A node
+// has the same gaps whichever customer it erases.
 const (
 	NoGaps = "none" // NoGaps means that the node checked for all of the problems below and found none.
 
@@ -64,8 +64,8 @@ type Confirmation struct {
 	//
 	//   - NoGaps, if the outcome is OutcomeDone.
 	//   - A comma-separated list of reasons, if the outcome is OutcomePartial.
-	//   - Empty, as before protocol version 4. The node may then have checked only that its tables
-	//     have a column of customer ids.
+	//   - Empty, which is the form used before protocol version 4. An empty value does not rule out
+	//     gaps: the node may have checked only that its tables have a column of customer ids.
 	Gaps string
 }
 

@@ -17,8 +17,9 @@ const KindWithdrawn Kind = 48
 
 const domainWithdrawal = "choir/withdrawal/v1"
 
-// Withdrawn is a node's signed statement that it is leaving the federation permanently. It has the
-// same effect as NodeRevoked, and is also allowed after a NodeRevoked record.
+// Withdrawn is an audit record that holds a node's signed statement that it is leaving the
+// federation permanently. It has the same effect as a NodeRevoked record. A node may withdraw even
+// after it has been revoked.
 type Withdrawn struct {
 	Cluster, Node string
 	TimeMS        int64 // time of the withdrawal, by the node's clock

@@ -13,13 +13,13 @@ import (
 // Config holds a node's settings for one attempt at a round.
 type Config struct {
 	Key ed25519.PrivateKey // the node's long-term identity key
-	// Work is a hash of the federation, job, round, attempt and model. Apart from the node's own
-	// rows, these are all that its input depends on. The node must compute the hash itself. Nodes
-	// with different hashes reject each other.
+	// `Work` is a hash of the federation, job, round, attempt and model. Together with the node's
+	// rows, these determine the update that the node masks. The node must compute the hash itself.
+	// Nodes with different hashes reject each other.
 	Work [32]byte
-	// Ahead is true if the node exchanges its keys and secret shares before it has received the
-	// task. Config.Work then identifies only the attempt, and the task's digest is passed to
-	// Node.Adopt later.
+	// `Ahead` is true if the node exchanges its keys and secret shares before it receives the task.
+	// In that case, the hash in Config.Work identifies only the attempt. The caller passes the
+	// task's digest to Node.Adopt once the task arrives.
 	Ahead     bool
 	Weight    uint64 // the node's aggregation weight, at most 2^62; not secret
 	Evaluated bool   // whether the node has validation rows; not secret

@@ -78,10 +78,9 @@ func (v *View) checkSigned(what string, member int, survivors Set, msg []byte, s
 	return nil
 }
 
-// Certificate combines the survivors' confirmations into proof that they agree on who is in the
-// sum. It includes only the threshold number of confirmations, which must have passed
-// CheckConfirmation. The coordinator sends the result to every survivor, which passes it to
-// Prepared.Unmask.
+// Certificate combines the survivors' confirmations into a proof that they agree on who is in the
+// sum. The confirmations must have passed CheckConfirmation, and only the first g.Threshold() of
+// them are included. The coordinator sends the proof to every survivor, for use in Prepared.Unmask.
 func (g *Group) Certificate(confirmations Messages) ([]byte, error) {
 	signers := confirmations.Senders().first(g.Threshold())
 	if err := g.checkQuorum("confirmations", signers, g.all()); err != nil {

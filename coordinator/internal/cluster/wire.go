@@ -76,8 +76,7 @@ type Address string
 func (a Address) Network() string { return "tcp" }
 func (a Address) String() string  { return string(a) }
 
-// Prepare creates a connection queue for each protocol. Call it before Start, which accepts
-// connections until Close or Kill is called.
+// Prepare creates a connection queue for each protocol. It must be called before Start.
 func (w *Wire) Prepare() {
 	w.conns = map[*trackedConn]bool{}
 	w.killed = make(chan struct{})

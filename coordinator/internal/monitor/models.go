@@ -170,8 +170,8 @@ func (a *assessor) addNode(n Node, views map[string]*modelView) {
 }
 
 // isRecent reports whether a node's report from the given day is recent enough to be used. It
-// returns false for a day later than tomorrow. Such a date means that the node's clock is ahead,
-// and the report would otherwise stay in use for too long.
+// rejects a report that is dated later than tomorrow. Such a report comes from a node whose clock
+// is ahead, and would count as recent for too long.
 func (a *assessor) isRecent(day uint32) bool {
 	today := livequality.DayOf(a.Now)
 	return day <= today+1 && day+livequality.RecentDays > today

@@ -17,13 +17,13 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// addBatches sums the committed batches of an unmasked round, or of one group of a masked round. It
-// uses the batch sums that this coordinator has cached in memory (`own`), and overwrites one of
-// them with the result. Batches that are not cached are read from their blobs and checked against
-// the Raft log.
+// addBatches sums the committed batches of an unmasked round, or of one group of a masked round.
+// The argument `own` holds the batch sums that this coordinator has cached in memory. One of these
+// cached sums is overwritten with the result. Batches that are not cached are read from their blobs
+// and checked against the Raft log.
 //
-// If the callback `each` is not nil, it receives the payload of every update. It is then an error
-// if a batch stores only a sum and not the individual updates.
+// If the callback `each` is not nil, it receives the payload of every update. This requires every
+// batch to store its individual updates, so a batch that stores only a sum causes an error.
 func (rs *Rounds) addBatches(
 	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder,
 	batches []state.Batch,
@@ -166,10 +166,9 @@ func readBarePayload(
 	return p.Node, state.Digest(h.Sum(nil)), nil
 }
 
-// addUpdates reads a batch that is stored as individual updates, and adds them to m.sum. It checks
-// that they are exactly the updates that the Raft log lists for the batch, which guarantees the
-// correct sum. As an extra check, it compares the digest of the batch's sum with the log. It skips
-// this check if there is not enough memory to sum the batch separately.
+// addUpdates reads a batch that is stored as individual updates, and adds those updates to m.sum.
+// It checks that they are exactly the updates that the Raft log lists for the batch. If memory
+// allows, it also sums the batch separately and checks that sum against the digest in the Raft log.
 func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
 	into, missing := m.sumFor(), slices.Clone(b.Nodes)
 	for n := r.Len(1); n > 0; n-- {

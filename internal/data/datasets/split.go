@@ -21,8 +21,8 @@ func Split(s *schemas.Schema, rows []schemas.Row, seed uint64) Parts {
 	return splitByTenths(s, rows, seed, 7, 8)
 }
 
-// SplitFor is like Split for callers that have separate test rows. It uses 90 % of rows for
-// training and 10 % for validation. If test is nil, it is equivalent to Split.
+// SplitFor is like Split, but lets the caller supply the test split (`test`). It divides `rows`
+// into 90 % training rows and 10 % validation rows. If `test` is nil, SplitFor just calls Split.
 func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	if test == nil {
 		return Split(s, rows, seed)
@@ -32,8 +32,8 @@ func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	return p
 }
 
-// splitByTenths divides rows at random into training, validation and test splits. The last two
-// parameters are the points at which the validation split and the test split start, in tenths of
+// splitByTenths divides rows at random into training, validation and test splits. The parameters
+// `validate` and `hold` give the start of the validation split and of the test split, in tenths of
 // the rows. For example, 7 and 8 give 70 % training, 10 % validation and 20 % test rows.
 func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
 	rng := rand.New(rand.NewPCG(seed, 0x73706c6974))

@@ -68,10 +68,11 @@ func (b *RowBuffer) make(n, width int) []Row {
 type Unseen func(column string, row int, why, taken string)
 
 // RowsFromInputs builds n rows from the inputs of a prediction request. Each input is a column of n
-// values: numbers, strings, booleans, or nil for a missing value. The label and the names in Ignore
-// are skipped. An absent column is treated as missing, which is an error if the column is required
-// and models read it. Errors name the input and, if possible, the row. The rows share one backing
-// array.
+// values: numbers, strings, booleans, or nil for a missing value. Inputs for the label and for
+// ignored columns (Schema.Ignore) are skipped. The rows share one backing array.
+//
+// A column without an input has only missing values. This is an error if the column is a required
+// feature. Errors name the input and, if possible, the row.
 func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, error) {
 	return s.ReadInputs(n, func(yield func(string, *Values) bool) {
 		inputs(func(name string, column []any) bool { return yield(name, &Values{Mixed: column}) })
@@ -81,13 +82,15 @@ func (s *Schema) RowsFromInputs(n int, inputs iter.Seq2[string, []any]) ([]Row, 
 // ReadInputs is like RowsFromInputs but accepts typed columns and writes to a reusable buffer. The
 // rows are valid until the buffer is used again.
 //
-// If unseen is nil, a value that its column does not accept is an error. Otherwise unseen is called
-// and the value is replaced, as in the model's ONNX export: an unknown category or id becomes
-// missing, even in a required column, a number is clamped to the column's range, and an unknown id
-// is removed from a sequence.
+// If the callback `unseen` is nil, a value that its column does not accept is an error. Otherwise
+// the value is reported to the callback and replaced, as in the model's ONNX export:
 //
-// The input named by ImageInput accepts strings that hold PNG or JPEG files, raw or in base64. If
-// the schema has Grow, categories are matched regardless of case and whitespace.
+//   - An unknown category or id becomes missing, even in a required column.
+//   - A number is clamped to the column's range.
+//   - An unknown id is removed from a sequence.
+//
+// The image input (see ImageInput) accepts strings that hold PNG or JPEG files, raw or in base64.
+// If Schema.Grow is set, categories are matched regardless of case and whitespace.
 func (s *Schema) ReadInputs(
 	n int, inputs iter.Seq2[string, *Values], unseen Unseen, into *RowBuffer,
 ) ([]Row, error) {
@@ -207,9 +210,9 @@ func (c *Column) plain(v *Values, rows []Row, place int) int {
 	return min(len(rows), v.Len())
 }
 
-// fromValues parses the value of row k and writes it to `into`. A value that the column does not
-// accept is an error if `unseen` is nil. Otherwise the value is replaced where possible, and
-// reported to `unseen`.
+// fromValues parses the value of row k and writes it to `into`. If the column does not accept the
+// value, fromValues replaces it and calls the callback `unseen`. It returns an error instead if
+// there is no replacement or no callback.
 func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (err error) {
 	switch {
 	case v.Mixed != nil:
@@ -240,9 +243,9 @@ func (c *Column) fromValues(v *Values, k int, into []float64, unseen Unseen) (er
 // categories or within its range.
 type unseenError struct {
 	why string
-	// `instead` holds the replacement for the rejected value, or nil if there is none. If the
-	// replacement for a sequence is too short for the column, it is later padded with leading
-	// zeros.
+	// The `instead` field holds the replacement for the rejected value, or nil if there is none. A
+	// replacement sequence may be shorter than the column requires, and is later padded with
+	// leading zeros.
 	instead []float64
 	// newID is true if the value is a valid id that the column does not have yet, because it is
 	// unlisted or above Max.
@@ -262,8 +265,8 @@ func (c *Column) outside(x float64) error {
 	switch {
 	case c.Kind == Numeric:
 		e.instead = []float64{min(max(x, c.Min), c.Max)}
-	// An unknown id can be treated as missing only if Min > 0. Models receive a missing id as 0, so
-	// 0 must not be a real id.
+	// Treat an unknown id as missing. Models receive a missing id as 0, so this is allowed only if
+	// 0 is not a valid id (Min > 0).
 	case c.Min > 0 && x == math.Trunc(x):
 		e.instead = []float64{math.NaN()}
 	}

@@ -5,9 +5,12 @@ import (
 	"slices"
 )
 
-// Standardised converts the features x from raw form (unscaled values) to standard form. It returns
-// the statistics for the standard form, the converted x and the converted y. The labels or outputs
-// y need converting because only the standard form applies a log transform to a long-tailed label.
+// Standardised converts the features x from raw (unscaled) form to standardised form. It returns
+// the column statistics, x and y, all in standardised form.
+//
+// y holds labels or model outputs. It changes only for a long-tailed label, which is
+// log-transformed in the standardised form.
+//
 // If the schema does not use raw inputs, t, x and y are returned unchanged.
 func (t *Statistics) Standardised(x, y []float32) (_ *Statistics, _, _ []float32, _ error) {
 	if !IsRaw(t.schema) {
@@ -53,8 +56,7 @@ func (s *Schema) rawRow(row Row, places []int, x []float32) {
 		case c.Kind == Numeric:
 			values[0] = min(max(v, c.Min), c.Max) // float32 rounding can push v out of range
 		case c.choices() > 0 && (v < 0 || v >= float64(c.choices()) || v != math.Trunc(v)):
-			// v is not a valid category index or boolean, so it is the model's replacement for a
-			// missing value.
+			// A value that is not a valid category index or boolean stands for a missing value.
 			values[0] = math.NaN()
 		}
 		x = x[len(values):]

@@ -13,9 +13,9 @@ import (
 // Int is the type of integers that can be packed.
 type Int interface{ ~int32 | ~int64 }
 
-// CheckWidth validates the width of a packed vector, in bytes per integer. It returns an error if a
-// smaller width would hold all the integers, or if an integer does not fit in T. `bits` must be the
-// value that Unpack returned for the vector.
+// CheckWidth validates `width`, the number of bytes per integer in a packed vector. It returns an
+// error if fewer bytes would have been enough, or if an integer does not fit in T. `bits` must be
+// the value that Unpack returned for the vector.
 func CheckWidth[T Int](width int, bits uint64) error {
 	if width > 1 && bits>>(8*(width-1)-1) == 0 {
 		return fmt.Errorf("integers are encoded in %d bytes each; expected the smallest width that "+
@@ -27,9 +27,9 @@ func CheckWidth[T Int](width int, bits uint64) error {
 	return nil
 }
 
-// BitUnion returns an upper bound on the magnitudes of packed integers, without unpacking them. The
-// bound has the same highest set bit as the result of Unpack, but the lower bits may differ. `body`
-// must hold an even number of four-byte integers.
+// BitUnion returns an upper bound on the magnitudes of the packed integers in `body`, without
+// unpacking them. Unpack also returns such a bound. The two bounds have the same highest set bit,
+// but their lower bits may differ. `body` must hold an even number of four-byte integers.
 func BitUnion(body []byte) uint64 {
 	// Bit i of edges is set if bits i and i+1 differ in some integer. The highest such position
 	// shows where the sign extension starts.
@@ -88,7 +88,8 @@ func unpack2[T Int](v []T, body []byte) uint64 {
 	return uint64(uint16(bits | bits>>16))
 }
 
-// unpack3 reads an even number of three-byte integers, the usual width of a delta, two at a time.
+// unpack3 reads an even number of three-byte integers, two at a time. Three bytes is the usual
+// width of the values in a model update.
 func unpack3[T Int](v []T, body []byte) uint64 {
 	var bits uint32
 	for i := range len(v) / 2 {

@@ -15,10 +15,10 @@ import (
 // maxLoss caps the squared error of a row. It corresponds to an error of 1,024 standard deviations.
 const maxLoss = 1 << 20
 
-// When two models are compared, one is considered worse only if its mean loss is higher by at least
-// these amounts.
+// These constants are the smallest increases in mean loss that make one model count as worse than
+// another.
 const (
-	minRelativeRise = .01  // fraction of the loss; equivalent to a 0.5% increase in RMSE
+	minRelativeRise = .01  // 1% of the loss, which corresponds to a 0.5% increase in RMSE
 	minEntropyRise  = 1e-4 // for cross entropy, in nats
 	// minSquaredErrorRise is the smallest increase in squared error that counts as worse, as a
 	// fraction of the label's variance. Smaller differences are beyond the precision of float32.
@@ -37,7 +37,8 @@ type Loss struct {
 	// for other labels.
 	unit float64
 	// adapter converts between the schema of the rows and the schema that the model was trained
-	// with. It is nil if the two are the same. If it is set, it also serves as l.predictor.
+	// with. It is nil if the two schemas are the same. Otherwise the `predictor` field also refers
+	// to this adapter.
 	adapter *schemaAdapter
 
 	x, y, out, probabilities []float32
@@ -119,14 +120,14 @@ func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 }
 
 // logRank returns a recommender's loss for one row: the logarithm of the correct item's rank.
-// `right` is the correct item's score, and `scores` holds the scores of all items. In a tie, the
-// correct item is ranked last. The result is NaN if that item was excluded from the
-// recommendations.
+// `right` is the correct item's score, and `scores` holds the scores of all items. The correct item
+// is ranked below any item with an equal score. The result is NaN if the correct item was excluded
+// from the recommendations.
 //
 // Rank is used instead of cross entropy because customers see only the order of items. Cross
-// entropy could also favour the wrong model. A count-based model that was trained on few rows is
-// underconfident, which raises its cross entropy. An outdated model could then appear better,
-// although it ranks items far worse.
+// entropy could also favour the wrong model. For example, a new count-based model that was trained
+// on few rows is underconfident, so its cross entropy is high. An outdated model could then appear
+// better, although it ranks items far worse.
 func logRank(scores []float32, right float32) float64 {
 	switch {
 	case math.IsInf(float64(right), -1):

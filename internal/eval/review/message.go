@@ -75,9 +75,11 @@ func (r *Review) Message() *choirv1.Review {
 	return m
 }
 
-// Check returns an error if r is not a possible result of l.Read with the same updates and minNodes
-// arguments. It does not use l.Schema. Coordinators call Check when they replay the Raft log, so
-// the set of reviews that it accepts must never change.
+// Check returns an error if the review is invalid, meaning that Layout.Read could not have produced
+// it. `updates` and `minNodes` are the arguments that were given to Layout.Read. Check does not use
+// l.Schema.
+//
+// Coordinators call Check when they replay the Raft log, so its rules must never change.
 func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	nodes := int64(r.Nodes)
 	switch {
@@ -111,9 +113,9 @@ func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	return nil
 }
 
-// check validates one model's results. They must not cover more than `rows` rows. m.Nodes counts
-// the nodes that compared this model with the served one. It must be 0, or between minNodes and
-// maxNodes.
+// check validates one model's results in a review. The results may cover at most `rows` rows. The
+// number of nodes that compared this model with the served model (m.Nodes) must be 0, or between
+// minNodes and maxNodes.
 func (m Model) check(rows, minNodes, maxNodes int64) error {
 	if len(m.Ages) != Bands {
 		return fmt.Errorf("got %d bands; expected %d", len(m.Ages), Bands)

@@ -7,10 +7,12 @@ import "choir.example/privacy/dp"
 // machine.
 type Spent struct {
 	Rounds int64 `json:"rounds,omitempty"` // training rounds, if the job has no window of days
-	// Days and Entry are used only for a job that reads a window of recent days. Both have one
-	// value for each day on which rows reached the node. In `Days`, the value is the number of
-	// training rounds that read that day's rows. In `Entry`, it is 1 if those rows have been
-	// charged the job's one-time privacy cost for column statistics.
+	// `Days` and `Entry` are used only for a job that reads a window of recent days. Each holds one
+	// value for every day on which rows reached the node:
+	//
+	//   - `Days` holds the number of training rounds that read the day's rows.
+	//   - `Entry` holds 1 if the day's rows have been charged for the job's column statistics. This
+	//     privacy cost is charged only once.
 	Days  dp.Counts `json:"days,omitzero"`
 	Entry dp.Counts `json:"entry,omitzero"`
 }

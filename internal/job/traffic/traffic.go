@@ -9,9 +9,10 @@ import (
 
 // Cost is the estimated traffic of one node in a training round, in bytes.
 type Cost struct {
-	First, Down int64 // download in a node's first round (First) and in later rounds (Down)
+	// bytes downloaded in a node's first round (First) and in each later round (Down)
+	First, Down int64
 	Up          int64
-	UpperBound  bool // true if updates omit their zeros, so Up may be a large overestimate
+	UpperBound  bool // true if `Up` may be far too high, because updates omit zero values
 }
 
 // envelopeBytes is the approximate overhead of tasks, signatures, keys and receipts in each

@@ -76,9 +76,9 @@ func (b planner) fromOutputs(s *schemas.Schema, rows []schemas.Row) (*Plan, erro
 	return p, nil
 }
 
-// studentPlan plans a student that trains on the rows without running a teacher model. The user's
-// Student.Epochs setting takes precedence over the `epochs` argument. If both are 0, the student
-// trains for as many epochs as it would in a job.
+// studentPlan plans a student that trains on the rows without running a teacher model. The `epochs`
+// argument applies unless the user has set Student.Epochs. If both are 0, the student trains for
+// the same default number of epochs as in a job.
 func (b planner) studentPlan(
 	s *schemas.Schema, rows []schemas.Row, epochs int, repeats bool,
 ) (*Plan, error) {

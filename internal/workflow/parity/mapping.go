@@ -21,15 +21,17 @@ type InputMapping struct {
 // An Importer imports the same model file again with different settings.
 type Importer func(model.ONNXSource) (*model.Model, error)
 
-// ProbeInputs determines whether the imported model m identifies columns and categories by position
-// or by name. It permutes the names in the schema and imports the file again. If that gives the
-// same model, the model goes by position. ProbeInputs also assumes this if the test is impossible
-// or too expensive. It estimates the cost from the size of the model file (fileBytes).
+// ProbeInputs tests whether the imported model m identifies columns and categories by position or
+// by name. The test permutes the names in the schema and imports the model file again. If the model
+// is unchanged, it uses positions.
+//
+// If the test is impossible or too expensive, ProbeInputs assumes that the model uses positions.
+// The test's cost is estimated from the size of the model file (fileBytes).
 func ProbeInputs(
 	m *model.Model, from model.ONNXSource, fileBytes int64, reimport Importer,
 ) InputMapping {
-	// maxBytes limits the cost of the test: the sizes of all repeated imports may add up to at most
-	// this many bytes.
+	// maxBytes limits how often the model file is imported again. The file's size times the number
+	// of imports must not exceed maxBytes.
 	const maxBytes = 256 << 20
 	r := InputMapping{Codes: from.Codes}
 	if m.Schema.Image != nil {
@@ -59,9 +61,9 @@ func ProbeInputs(
 	return r
 }
 
-// rotateNames returns a copy of the schema's columns in which each input column takes the name of
-// the next input column. It also applies the same renaming to a list of column names (codes), and
-// returns the renamed list.
+// rotateNames returns a copy of the schema's columns in which each input column is renamed to the
+// name of the next input column. `codes` is a list of column names. The second result is a copy of
+// that list with the new names.
 func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string) {
 	columns, codes := slices.Clone(s.Columns), slices.Clone(codes)
 	var inputs []int
@@ -81,19 +83,20 @@ func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string)
 	return columns, codes
 }
 
-// InferCodes handles columns whose categories are numbers, such as store 205. The original model
-// may expect either the number itself (the "code") or the category's index. InferCodes imports the
-// model again with different choices for these columns. It returns the model that best matches the
-// original's predictions, and the columns that this model reads as codes.
+// InferCodes finds out how an imported model reads columns whose categories are numbers, such as
+// store 205. The model may expect either the number itself (the "code") or the category's index.
+// InferCodes imports the model repeatedly, trying both encodings for these columns. It returns the
+// model that best matches the original's predictions, and the columns that this model reads as
+// codes.
 //
-// If no choice is better than cfg.Model, it returns cfg.Model and no columns. It ignores errors,
-// because Check reports them.
+// If no attempt matches better than cfg.Model, InferCodes returns cfg.Model and no columns. It
+// ignores errors, because Check reports them.
 func InferCodes(
 	cfg Config, from model.ONNXSource, reimport Importer,
 ) (best *model.Model, codes []string) {
-	// A column can be passed to the model as a category index or as the original number. To limit
-	// the number of imports, both ways are tried only for the first maxVaried columns. Later
-	// columns are always passed as numbers.
+	// maxVaried limits how often the model is imported again. The first maxVaried columns are tried
+	// with both encodings: the category's index, and the category's original number. All other
+	// columns use the original number.
 	const maxVaried = 4
 	best, columns, sample := cfg.Model, CodeColumns(cfg.Model.Schema), cfg.sample()
 	fewest := countMismatches(sample)
@@ -131,9 +134,9 @@ func countMismatches(cfg Config) int {
 	return len(differing)
 }
 
-// CodeColumns returns the names of the category columns that an imported model could read in two
-// ways. Their categories are numbers, such as store numbers, that differ from the categories'
-// indices in the schema. The model may expect either the number or the index.
+// CodeColumns returns the names of the category columns whose encoding in an imported model is
+// ambiguous. In such a column, each category is a number, such as a store number. The model may
+// expect either that number or the category's index in the schema, and the two differ.
 func CodeColumns(s *schemas.Schema) (columns []string) {
 	for _, in := range inputsOf(s, nil) {
 		if in.Kind == schemas.Category && in.encodingMismatch() != "" {

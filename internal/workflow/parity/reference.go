@@ -50,9 +50,8 @@ func (c *comparison) loadReference() error {
 }
 
 // roundingError estimates the maximum rounding error of numbers that were written to a file with a
-// limited number of decimals. Even if the numbers have only one or two decimals, it assumes that
-// they are accurate to three. Such short numbers are often exact, like the vote fractions of a
-// random forest.
+// limited number of decimals. It assumes that the numbers are accurate to at least three decimals.
+// Numbers with fewer decimals are often exact, like the vote fractions of a random forest.
 func roundingError(all []float64) float64 {
 	for step := 1e-3; step > absTolerance/2; step /= 10 {
 		between := func(x float64) bool {

@@ -60,8 +60,9 @@ func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 	return slices.Repeat(y, s.outputs)
 }
 
-// constant returns the best predictor that ignores its input. It predicts the records' mean for a
-// numeric label, and otherwise the frequency of each class or item.
+// constant returns a baseline predictor that gives the same output for every row. For a numeric
+// label, the output is the mean label of the given records. Otherwise it is the frequency of each
+// class or item.
 func (s scorer) constant(records []*record) rowPredictor {
 	var baseline eval.Baseline
 	kind, label := s.data.LabelKind(), s.data.Schema.LabelPlace()

@@ -47,8 +47,8 @@ func (s scorer) validation(n *node, predict rowPredictor) scores {
 		pick(s.data.ValidationHas, n.validation), predict)
 }
 
-// score scores the predictions for the given rows. For a recommender, has[i] lists the items that
-// the customer of row i already owns; see task.LeaveOut.
+// score evaluates the predictions for the given rows. For a recommender, `has[i]` lists the items
+// that the customer of row i already owns; see task.LeaveOut.
 func (s scorer) score(rows []schemas.Row, has [][]int32, predict rowPredictor) (sh scores) {
 	stats, width := s.data.Statistics, s.data.Schema.Features()
 	batch := min(len(rows), family.ChunkRows(max(width, s.outputs)))

@@ -76,9 +76,10 @@ func (l *linear) build(bias []float32, link string) (Model, error) {
 	return m, err
 }
 
-// missingInputs returns a replacement for missing values in each column. The replacement produces
-// the same features as the graph computes for a missing value. The entry is NaN if the graph does
-// not handle missing values in that column. Such a column keeps its default replacement.
+// missingInputs returns, for each column, the input value that should replace a missing value. It
+// is chosen so that the imported model treats missing values as the original graph does. If the
+// graph does not handle missing values in a column, the entry is NaN, and the column keeps its
+// default replacement.
 func (l *linear) missingInputs() ([]float32, error) {
 	gaps, lost := slices.Repeat([]float32{missing}, len(l.columns)), make([]bool, len(l.columns))
 	for _, f := range l.features {
@@ -137,8 +138,8 @@ func (l *layerBuilder) add(f feature, c Column, weight func(score int) float32) 
 		l.scales[f.column], l.shift[f.column] = float32(gain), float32(shift)
 		l.scaled = l.scaled || len(f.steps) > 0
 	}
-	// The feature equals gain·x + shift, where x is the raw column value. The dense layer receives
-	// x only after scaling, so convert `gain` and `shift` to apply to the scaled value.
+	// The feature is gain·x + shift, where x is the raw column value. The dense layer's input is a
+	// scaled x, so adjust `gain` and `shift` to give the same feature from that input.
 	if gain != 0 {
 		gain /= float64(l.scales[f.column])
 		shift -= gain * float64(l.shift[f.column])

@@ -24,17 +24,17 @@ const (
 	MixedKind  = "mix-counts"
 )
 
-// counts is the model family that predicts the next item of a history from co-occurrence counts.
-// For each item, it stores the items that most often occur near it (its neighbours), and their
-// relative frequencies.
+// counts is a model family that recommends the next item from co-occurrence counts. For each item,
+// it stores the items that most often occur near it (its neighbours), and their relative
+// frequencies.
 //
-// To predict, each item in the history votes for its neighbours in proportion to these frequencies.
-// Newer items have more weight. The votes are mixed with a neural network's scores, or with item
-// popularity if there is no network. The outputs are log probabilities.
+// In a prediction, each item in the customer's history votes for its neighbours in proportion to
+// these frequencies. Newer items have more weight. The votes are mixed with a neural network's
+// scores, or with item popularity if there is no network. The outputs are log probabilities.
 //
-// One round collects the counts (see pairTally). The other rounds train the network, if there is
-// one, without using the counts. The counts include the network's own training examples, so the
-// network would otherwise learn to rely on them too much.
+// One round collects the counts (see pairTally), and the other rounds train the network, if any.
+// The network is trained without the counts. The counts include the network's training examples, so
+// training with them would make the network rely on them too much.
 type counts struct {
 	name                 string
 	items, maxNeighbours int
@@ -62,10 +62,9 @@ const (
 	// MaxCountedItems is the maximum number of items in a recommender that uses co-occurrence
 	// counts. The limit exists because nodes send a count for every pair of items.
 	MaxCountedItems = 5000
-	// A prediction is a weighted mix of co-occurrence frequencies and a second distribution. These
-	// constants are the maximum weight of the frequencies. standaloneWeight applies when they are
-	// mixed with item popularity, and mixedWeight when they are mixed with a neural network's
-	// output.
+	// These constants are the maximum weight of the co-occurrence frequencies in a prediction. With
+	// standaloneWeight, the remaining weight goes to item popularity. With mixedWeight, it goes to
+	// a neural network's output.
 	standaloneWeight = .99
 	mixedWeight      = .75
 	// minProbability is a lower bound on probabilities that keeps their logarithms finite.

@@ -14,8 +14,8 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 		return err
 	}
 	if schemas.IsRaw(s) && protocol.FormulaLayers.In(Protocol(n.spec.Layers)) {
-		// Skip the check that forbids reading ids as numbers. An imported model may need to compare
-		// ids in order to compute a mask.
+		// Allow this network to read id columns as numbers, which is normally an error. An imported
+		// model may need to compare ids in order to compute a mask.
 		return nil
 	}
 	columns := s.FeatureColumns()

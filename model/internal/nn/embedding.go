@@ -10,9 +10,9 @@ import (
 	"choir.example/model/kernel"
 )
 
-// embedding is a layer that replaces each id with the corresponding row of a table. If all columns
-// share one table, the output is a sequence of rows. If each column has its own table, the rows of
-// each position are concatenated.
+// embedding is a layer that replaces each id with the corresponding vector (row) of an embedding
+// table. If all id columns share one table, the output is a sequence of vectors. If each id column
+// has its own table, the columns' vectors are concatenated into one.
 type embedding struct {
 	shape   []int
 	width   int   // length of the input's last axis
@@ -201,7 +201,7 @@ func (e *embedding) forward(p *pass) {
 	}
 }
 
-// examples returns the input values of the p.n examples in the batch.
+// examples returns the layer's input values for the current batch, which has p.n examples.
 func (e *embedding) examples(p *pass) []float32 {
 	return p.in[0][:p.n*flat.NumElements(e.shape)/(e.dim*len(e.columns))*e.width]
 }

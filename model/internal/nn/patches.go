@@ -2,8 +2,10 @@ package nn
 
 import "choir.example/model/kernel"
 
-// patchGrid describes the windows of a square kernel that slides over a range of an image's
-// channels. The windows form the rows of a matrix product. Images are height × width × channels.
+// patchGrid describes the windows of a convolution. A window is the image patch under one position
+// of a square kernel. It may cover only some of the image's channels. The windows are used as the
+// rows of a matrix, to compute the convolution as a matrix product. An image has the shape height ×
+// width × channels.
 type patchGrid struct {
 	height, width, channels   int
 	firstChannel, numChannels int // range of channels that the kernel reads
@@ -12,11 +14,11 @@ type patchGrid struct {
 	perRow int
 }
 
-// columnMajorImage is an image, or its gradient, in the layout that the matrix products use: padded
-// and in column-major order. In this layout, each pixel column of a window is contiguous, and a
-// window's columns are equally spaced. The windows can therefore be read in place as the rows of a
-// strided matrix, and a convolution is a single product with the weights. By contrast, im2col would
-// copy every value kernel² times.
+// columnMajorImage is a padded image, or its gradient, stored in column-major order. In this
+// layout, each pixel column of a convolution window is contiguous, and the window's columns are
+// equally spaced. The windows can therefore be read in place as the rows of a strided matrix. A
+// convolution is then one product of that matrix with the weights. The usual method, im2col, would
+// instead copy every value kernel² times.
 type columnMajorImage struct {
 	data []float32
 	// `column` is the offset in `data` from a pixel to the pixel on its right. `row` is the offset
@@ -24,8 +26,8 @@ type columnMajorImage struct {
 	column, row int
 }
 
-// isPointwise reports whether each window is a single pixel. In that case no column-major copy of
-// the image is needed.
+// isPointwise reports whether the convolution has a 1×1 kernel and no padding. Such a convolution
+// reads the image directly, without a column-major copy.
 func (v patchGrid) isPointwise() bool { return v.kernel == 1 && v.padding == 0 }
 
 // block returns the number of values in one pixel column of a window.
@@ -93,9 +95,9 @@ func (v patchGrid) at(x, y int) int {
 	return (x+v.padding)*v.column() + (y+v.padding)*v.numChannels
 }
 
-// rows returns the kernel windows for the first row of the output, as a matrix with v.perRow
-// windows in each matrix row. The windows for each following output row lie v.stride pixels further
-// down in the image.
+// rows returns the convolution windows that produce the first row of the output image. They form a
+// matrix with v.perRow windows in each matrix row. To get the windows for the next output row, move
+// v.stride pixels down the input image.
 func (v patchGrid) rows(t columnMajorImage) kernel.Strided {
 	return kernel.Strided{Data: t.data, Row: v.perRow * v.stride * t.column, Column: 1,
 		Block: v.block(), Jump: t.column}
@@ -108,8 +110,9 @@ func (v patchGrid) all(t columnMajorImage, rows, columns int) kernel.Windows {
 		Right: v.stride * t.column, Blocks: v.kernel, Block: v.block(), Jump: t.column}
 }
 
-// values returns a matrix of the input values under one column of the kernel. Each column of the
-// matrix corresponds to one position of the kernel on the image.
+// values returns a view of the input values that one column of the convolution kernel covers. The
+// view is a matrix. Each matrix column holds the values for one position of the kernel on the
+// image.
 func (v patchGrid) values(t columnMajorImage, column, columns int) kernel.Strided {
 	return kernel.Strided{Data: t.data[column*t.column:], Row: 1,
 		Column: v.perRow * v.stride * t.column, Block: columns, Jump: v.stride * t.row}

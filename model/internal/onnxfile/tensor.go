@@ -186,7 +186,7 @@ func (t *Tensor) decode(raw []byte) {
 	}
 }
 
-// decode converts little-endian elements of width bytes.
+// decode converts raw little-endian data to a slice. Each element takes `width` bytes.
 func decode[T any](raw []byte, width int, convert func(bits uint64) T) []T {
 	if len(raw) == 0 {
 		return nil

@@ -5,8 +5,9 @@ package trees
 // let the compiler omit bounds checks.
 type router struct {
 	input [256]uint16
-	// right holds one bit for each bin and each tree node n of the level. The bit is set if rows in
-	// that bin go to n's right child. It is bit bin%64 of right[bin/64][n].
+	// The `right` array records which histogram bins go to the right child of each tree node in the
+	// level. For tree node n, rows in a given bin go right if bit bin%64 of right[bin/64][n] is
+	// set.
 	right [32][256]uint64
 }
 

@@ -31,9 +31,9 @@ type laneLoop struct {
 
 	double bool // whether a vector holds two 64-bit elements instead of four 32-bit ones
 	copies int  // unroll factor of the main loop; 0 means 4
-	// If the kernel returns a value, it accumulates partial results in an operand named "total".
-	// This field describes how they are combined into the return value. It is nil if the kernel
-	// returns nothing.
+	// `total` describes how the kernel's partial results are combined into its return value. It is
+	// nil if the kernel returns nothing. The loop body accumulates the partial results in a
+	// variable that is also named "total".
 	total *reduction
 }
 
@@ -64,9 +64,9 @@ type laneWalk struct {
 	steps  [][]string
 	slices map[string]laneSlice
 	shared map[string]int // register number of each scalar parameter and constant, by name
-	// `own` maps the name of each variable in the loop body to its first register. A variable is
-	// any operand other than a scalar parameter or a constant. It has one register for each
-	// unrolled copy of the loop body.
+	// The `own` field maps each variable of the loop body to its first register. A variable has one
+	// register for each unrolled copy of the body. Scalar parameters and constants do not count as
+	// variables.
 	own  map[string]int
 	used int // number of vector registers in use
 }

@@ -25,9 +25,9 @@ func (g *generator) strip(name string, vectors int) {
 		fmt.Sprintf("adds to dst the product of sparse rows and a strip of b that is %d vectors wide.",
 			vectors))
 	dst, b, list, rows := g.word("dst"), g.word("b"), g.word("list"), g.word("rows")
-	// The kernel's list argument is a sequence of pairs of 32-bit values. next emits code that
-	// advances past one pair. The pair's first value is an offset in floats, and next returns the
-	// address at that offset from base.
+	// next emits code that reads one pair of 32-bit values from the kernel's `list` argument. The
+	// pair's first value is an offset, counted in floats. The result is the address at that offset
+	// from `base`.
 	next := func(base reg.GPVirtual) operand.Mem {
 		at := g.GP64()
 		g.MOVL(operand.Mem{Base: list}, at.As32())
@@ -35,8 +35,7 @@ func (g *generator) strip(name string, vectors int) {
 		g.ADDQ(operand.I32(8), list)
 		return operand.Mem{Base: at}
 	}
-	// After each call to next(), this operand points to the second value of the pair that was just
-	// read.
+	// `second` addresses the second value of the list pair that next() has just read.
 	second := operand.Mem{Base: list, Disp: -4}
 	row, term, done := g.label("row"), g.label("term"), g.label("done")
 	g.Label(row)

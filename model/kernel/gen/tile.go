@@ -21,8 +21,8 @@ type tile struct {
 	lanes         reg.Register // mask that selects the used lanes of a row's last vector
 }
 
-// shapes lists the tile shapes for the instruction set. The more rows a tile has, the fewer vectors
-// fit in the registers.
+// shapes lists the tile shapes for the instruction set. A whole tile must fit in the vector
+// registers, so tiles with more rows are narrower.
 func (g *generator) shapes() (shapes []tile) {
 	// `widths` maps a tile's width, in vectors, to the maximum number of rows that fit in the
 	// vector registers. These values are for AVX2, which has 16 such registers.
@@ -118,9 +118,8 @@ func (g *generator) tile(t tile) {
 	g.end()
 }
 
-// behind calls f to emit the code for vector j of a tile's row. If j is the row's last vector, the
-// tile's lane mask is enabled during the call. Other vectors are always fully used and need no
-// mask.
+// behind calls f, which emits the instructions for vector j of a tile's row. The last vector of a
+// row may be only partly used, so its instructions are emitted with the tile's lane mask.
 func (g *generator) behind(t tile, j int, f func()) {
 	if j == t.vectors-1 {
 		g.mask = t.lanes

@@ -81,9 +81,9 @@ func isDerived(t *choirv1.Task, i int, job *jobspec.Job) bool {
 	return name == model.VariantInt8 || name == model.VariantStudentInt8
 }
 
-// int8Candidate computes an int8 model variant for an evaluation task, instead of downloading it.
-// It quantises the variant that precedes it in the task's list. It returns nil if id does not refer
-// to an int8 variant, or if the variant cannot be computed.
+// int8Candidate computes an int8 model variant for an evaluation task, to avoid downloading it. The
+// task lists the variants in order, and an int8 variant is made by quantising the previous one. The
+// result is nil if `id` does not refer to an int8 variant, or if the variant cannot be computed.
 func (f *Fetcher) int8Candidate(t *choirv1.Task, id []byte, job *jobspec.Job) *model.Model {
 	i := slices.IndexFunc(t.Candidates, func(c []byte) bool { return bytes.Equal(c, id) })
 	if !isDerived(t, i, job) {

@@ -34,12 +34,14 @@ type mapping struct {
 	predictions, others chan struct{}
 }
 
-// Acquire returns an encoder, which is valid until the caller calls the returned function.
+// Acquire returns the text encoder with the given digest. The encoder is valid until the caller
+// calls `release`.
 //
-// If the encoder's file is missing and a job or release needs it, Acquire waits for the download.
-// If nothing needs the missing file, Acquire returns ErrMissing. It also returns an error if the
-// download fails or the node lacks memory. The encoder returns an empty vector if its file turns
-// out to be damaged.
+// If the encoder's file is missing, Acquire waits for it to be downloaded. If no job or release
+// needs the file, Acquire returns ErrMissing instead of waiting. It also returns an error if the
+// download fails or the node lacks memory.
+//
+// An encoder whose file turns out to be damaged returns empty vectors.
 func (k *Cache) Acquire(
 	ctx context.Context, digest string,
 ) (_ vectors.Encoder, release func(), _ error) {

@@ -28,9 +28,10 @@ type PollFailure struct {
 // Afterwards it sends no probes and detects failures more slowly.
 const EagerTime = 30 * time.Second
 
-// Poll requests a task with a long poll, which the coordinator holds open until it has something to
-// send. After a failed call to that coordinator or to all coordinators, Poll requests an immediate
-// response instead. This shows quickly whether the coordinator is alive.
+// Poll requests a task. It normally uses a long poll, which the coordinator holds open until it has
+// something to send. If an earlier call to this coordinator failed, or if all coordinators were
+// unreachable, Poll asks for an immediate response instead. The node then learns quickly whether
+// the coordinator is alive.
 func (c *Client) Poll(
 	ctx context.Context, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
@@ -60,17 +61,17 @@ type lastSent struct {
 	at      time.Time
 }
 
-// A poll normally omits its Report (status) and Condition (health report) fields if they are
-// unchanged, but resends them at these intervals. Resending is needed because an older poll on an
-// abandoned connection may reach the coordinator late and overwrite the newer value. Condition is
+// These are the intervals at which a poll resends its `Report` (status) and `Condition` (health
+// report) fields even if they are unchanged. Resending is needed because a delayed poll from an
+// abandoned connection may overwrite the coordinator's copy with an old value. The health report is
 // resent less often, because it is larger and less urgent.
 const (
 	reportResendInterval    = 3 * time.Minute
 	conditionResendInterval = time.Hour
 )
 
-// has reports whether message m was recently sent on the link's current connection. `within` is the
-// maximum time since it was sent.
+// has reports whether message m was sent on the link's current connection within the given
+// duration.
 func (c lastSent) has(l *link, m proto.Message, within time.Duration) bool {
 	return c.link == l && c.dial == l.dials.Load() && proto.Equal(c.message, m) &&
 		time.Since(c.at) < within
@@ -129,12 +130,12 @@ func (c *Client) pollAt(
 	return reply, nil
 }
 
-// requestCompactTask sets the poll fields that speed up delivery of the next task. The fields list
-// the task parts that the node has cached, so that the coordinator can omit them. They also limit
+// requestCompactTask sets the poll fields that speed up delivery of the next task. Some of them
+// list the task parts that the node has cached, which the coordinator can then omit. Another limits
 // the size of a model embedded in the reply.
 //
-// A node that has had no task recently leaves the fields empty. Otherwise every idle poll would be
-// larger, and the size limit could rest on an outdated bandwidth measurement.
+// A node that has had no task recently leaves these fields empty. This keeps idle polls small, and
+// avoids basing the size limit on an outdated bandwidth measurement.
 func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
 	switch {
@@ -181,8 +182,8 @@ func (c *Client) lastPoll(ctx context.Context, address string, req *choirv1.Poll
 	return err
 }
 
-// RecordTaskEnd records that a task has just ended. For the following EagerTime, polls expect
-// another task soon. Only the polling goroutine may call RecordTaskEnd.
+// RecordTaskEnd records that a task has just ended. This starts a period (EagerTime) in which polls
+// expect another task at any moment. Only the polling goroutine may call RecordTaskEnd.
 func (c *Client) RecordTaskEnd() { c.lastTaskEnd = time.Now() }
 
 // Reset closes all connections after the roster or the node's clock has changed, because the

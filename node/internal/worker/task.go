@@ -24,10 +24,10 @@ var ErrRoundOver = errors.New("the round ended before this node finished")
 // Do runs a task and reports whether it succeeded. Afterwards it asks the coordinators about
 // earlier updates that have no receipt or refusal yet.
 //
-// `sending` is an optional callback that lets the caller send the next poll together with the
-// update. Do calls it just before uploading an unmasked update, unless the next poll has to report
-// declined tasks or unsuitable jobs. The callback receives a poll request that is filled in as if
-// the update had already been accepted.
+// The optional callback `sending` lets the caller send the next poll together with an unmasked
+// update. Just before the upload, Do passes the callback a poll request that treats the update as
+// already accepted. Do skips the callback if the next poll must report declined tasks or unsuitable
+// jobs.
 func (w *Worker) Do(
 	ctx context.Context, arrived *choirv1.Task, sending func(*choirv1.PollRequest),
 ) bool {
@@ -154,8 +154,8 @@ func (w *Worker) send(
 // computed and stored. In a masked round, the result is nil until the secure aggregation session
 // has masked the update.
 func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) ([]byte, error) {
-	// If the job is a query, check here that the node may respond to it. The paths below can return
-	// a stored or masked payload without running the trainer's own check.
+	// If the job is a query, check that the node may respond to it. The trainer makes the same
+	// check, but the code below can return a payload without calling the trainer.
 	if err := w.Trainer.AdmitQuery(t.Spec); err != nil {
 		return nil, err
 	}

@@ -56,19 +56,19 @@ func (w *Worker) checkUnfitJobs() (unmet []training.Requirements, reported []*ch
 	return unmet, reported
 }
 
-// These constants limit how often the node rechecks the jobs that its data does not suit. A limit
-// is needed because rows may arrive many times a second, and a check may read all rows. After a
-// check that finds no change, the node pauses for recheckShare × the duration of the check, or for
-// recheckPause if that is longer.
+// These constants limit how often the node rechecks whether its data has become suitable for a job.
+// A limit is needed because rows may arrive many times a second, and a check may read all rows.
+// After a check that finds no change, the node pauses for recheckShare times as long as the check
+// took. The pause lasts at least recheckPause.
 const (
 	recheckPause = 250 * time.Millisecond
 	recheckShare = 50
 )
 
-// UntilDataChange returns a context for a long poll in which the node reports the jobs that its
-// data does not suit. The context is cancelled when a change in the data makes that report out of
-// date, so that the node can poll again. The caller must call `stop` before it uses the worker
-// again.
+// UntilDataChange returns a context for a long poll. `reported` lists the jobs that this poll
+// reports as unsuitable for the node's data. If a change in the data makes that list out of date,
+// the context is cancelled, so that the node can poll again. The caller must call `stop` before it
+// uses the worker again.
 func (w *Worker) UntilDataChange(
 	ctx context.Context, reported []*choirv1.Unfit,
 ) (_ context.Context, stop func()) {

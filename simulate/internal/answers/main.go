@@ -1,11 +1,11 @@
 // Command answers prints the predictions of the federated model and of the personal model for each
-// test row of an experiment. bench/defaults.py uses it. The label must be boolean or numeric, and
-// the column named node identifies the node that holds each row.
+// test row of an experiment. It is used by bench/defaults.py. The label must be boolean or numeric.
+// The data must have a column called "node", which names the node that holds each row.
 //
 //	go run ./simulate/internal/answers -model model.safetensors -train train.csv -test test.csv
 //
-// The output is one JSON object with three lists, in the order of the test rows: node, shared (the
-// federated model's predictions) and served (the personal models' predictions).
+// The output is one JSON object with three lists, in the order of the test rows: "node", "shared"
+// (the federated model's predictions) and "served" (the personal models' predictions).
 package main
 
 import (
@@ -22,7 +22,8 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// predictions has one entry for each test row. A prediction is a probability or a number.
+// predictions is the command's output. Each list has one entry per test row. A prediction is a
+// probability for a boolean label, and the predicted value for a numeric label.
 type predictions struct {
 	Node   []string  `json:"node"`
 	Shared []float64 `json:"shared"`

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Keys and values are truncated to these lengths. All versions of MLflow since 2.0 accept these
-// lengths, even if a prefix is added to a key afterwards.
+// Keys and values are truncated to these lengths, which all MLflow versions since 2.0 accept. The
+// limit on keys leaves room for a prefix to be added later.
 const (
 	maxKey   = 240
 	maxValue = 500

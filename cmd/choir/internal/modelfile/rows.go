@@ -18,9 +18,9 @@ import (
 type table struct {
 	rows  []schemas.Row
 	lines []int // line number of each row
-	// `mapping` describes how the schema's columns map to the inputs of an imported model. If
-	// --answers is given, only mapping.Codes is set. That field lists the category columns that the
-	// model reads as numbers.
+	// `mapping` describes how the schema's columns map to the inputs of an imported model. With
+	// --answers, it lists only the category columns that the model reads as numbers
+	// (mapping.Codes).
 	mapping parity.InputMapping
 	// unmatched lists the categories that appear only in the model or only in the schema.
 	unmatched []modelimport.UnmatchedCategories
@@ -50,8 +50,8 @@ func (s Source) read(
 	how.Unlabelled = unlabelled
 	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
 		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
-		// Check the available memory whenever the number of rows doubles. CheckMemory counts only
-		// encoded features. A row takes twice as much memory as those, so pass 2*n.
+		// Check the available memory whenever the number of rows doubles. Pass 2*n, because a
+		// parsed row takes twice the memory that CheckMemory assumes for its encoded features.
 		if n := len(all.rows); n&(n-1) == 0 {
 			return datasets.CheckMemory(schema, 2*n)
 		}

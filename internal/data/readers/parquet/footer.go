@@ -65,8 +65,8 @@ func (r *reader) decode(at int64, into any) (length int64, err error) {
 	r.headers.Reset(rest)
 	in := &bounded{new(thrift.CompactProtocol).NewReader(r.headers), r, rest.Size(), []int32{1}}
 	if err := thrift.NewDecoder(in).Decode(into); errors.Is(err, errMemory) {
-		// The decoder has added a field path to the out-of-memory error. To return the error
-		// without that path, trigger it again by requesting more memory than remains.
+		// The Thrift decoder has added a field path to our out-of-memory error. Request more memory
+		// than remains, to get a fresh error without the path.
 		return 0, r.take(r.memory + 1)
 	} else if err != nil {
 		return 0, grid.ErrDamaged

@@ -10,7 +10,7 @@ import (
 // NumberCounts collects evidence about a file's number format from its values.
 type NumberCounts struct {
 	decimalComma, decimalPoint int // counts of numbers that unambiguously use each decimal separator
-	commas, points             int // how many numbers contain a comma, and how many a point
+	commas, points             int // counts of numbers that contain a comma or a point, respectively
 }
 
 // Add updates the counts with the text of one number.
@@ -52,8 +52,8 @@ func (s *NumberCounts) Form(separator rune) string {
 	case s.decimalPoint > 0 && s.commas == 0:
 		return dialects.NumbersPoint
 	case s.decimalPoint > 0, separator == ',' && s.commas >= minCommas:
-		// The commas in this file's numbers must be thousands separators. A file with decimal
-		// commas would have no decimal points, and would separate its fields with semicolons.
+		// The commas in this file's numbers must be thousands separators. They cannot be decimal
+		// commas, because the file either uses decimal points or separates its fields with commas.
 		return dialects.NumbersGroupedByComma
 	}
 	return ""

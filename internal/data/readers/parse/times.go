@@ -30,11 +30,11 @@ type timeParser struct {
 
 	zones schemas.Zones
 	parts bool // true if the schema derives features such as the hour from the time
-	// noted is true if the file's metadata names the table's time zone (zones.Hours). In that case,
-	// UTC offsets in the file's times cause no warning.
+	// `noted` is true if the file's metadata specifies the same time zone as the table
+	// (zones.Hours). This suppresses the warning about UTC offsets in the file's times.
 	noted bool
-	// earlierZone is the value of --zone that was saved from an earlier import. It is set only if
-	// this file is read in that time zone, and the table uses a different time zone (zones.Hours).
+	// earlierZone is the --zone value that an earlier import saved, if this file is read in that
+	// zone. It is empty if that zone is also the table's time zone (zones.Hours).
 	earlierZone string
 	checked     int    // number of calls to checkZone
 	zoneWarning string // the warning produced by checkZone, if any

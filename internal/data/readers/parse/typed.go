@@ -50,7 +50,8 @@ func (p Parser) IsTyped(r io.Reader) bool { return p.typedFile(r) != nil }
 
 func (p Parser) isTyped(head []byte) bool { return p.Decoder != nil && p.Decoder.Detects(head) }
 
-// typedFile returns r if IsTyped is true, and otherwise nil.
+// typedFile returns a random-access reader for the rest of r, if r is a Parquet file or a workbook.
+// It returns nil for other formats, and for a stream such as a pipe.
 func (p Parser) typedFile(r io.Reader) *io.SectionReader {
 	file, ok := r.(interface {
 		io.Seeker
@@ -159,7 +160,8 @@ func (p Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 			column.Skip = column.Unreadable != ""
 		case slices.Contains(s.Ignore, name):
 			column.Skip = !strings.EqualFold(name, schemas.Composed(p.extraColumn))
-		// The column is not in the schema, which is allowed because the schema sets Grow.
+		// Accept a column that the schema does not list, if the schema has the setting `grow:
+		// true`.
 		case k < 0 && s.Grow:
 		case column.Unreadable != "":
 			return t.typed.wrapError(fmt.Errorf("column %s contains %s; list it under ignore in the "+

@@ -18,21 +18,22 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// The journal is a write-ahead log for small transactions. A bbolt transaction rewrites a whole
-// block and about a dozen of bbolt's own pages, which wears out flash storage when rows arrive one
-// at a time. A small transaction therefore writes only its changes, usually as one journal page,
-// and keeps its blobs and directory entries in memory. The next ordinary commit is a checkpoint: it
-// saves those blobs and entries to the bbolt file and restarts the journal. After a crash, Open
-// replays the journal.
+// The journal is a write-ahead log for small transactions. It reduces the wear on flash storage
+// when rows arrive one at a time. Without it, each transaction would rewrite a whole block of rows
+// and about a dozen bbolt pages.
 //
-// The journal's encryption key is derived from the wrapping key and the root record of the last
-// checkpoint. Pages written before that checkpoint therefore cannot be decrypted. Destroying rows
-// replaces the wrapping key, so it also makes old copies of the journal unreadable.
+// A small transaction writes only its changes to the journal, usually as one page. It keeps its
+// blobs and directory entries in memory. The next commit to the bbolt file, called a checkpoint,
+// saves those blobs and entries and restarts the journal. After a crash, Open replays the journal.
+//
+// The journal's encryption key is derived from the store's wrapping key and the root record of the
+// last checkpoint. Pages written before that checkpoint therefore cannot be decrypted. The wrapping
+// key is replaced whenever rows are destroyed, which makes old copies of the journal unreadable.
 const (
 	journalSuffix = ".journal"
-	// journalLayout is the format version that the bbolt file carries while some rows may exist
-	// only in the journal. Versions of choir without journal support then reject the store instead
-	// of overlooking those rows. Close restores the normal format version.
+	// journalLayout is the bbolt file's format version while a journal is in use. Versions of choir
+	// without journal support reject this format, so they cannot overlook rows that exist only in
+	// the journal. DB.Close restores the normal format version.
 	journalLayout = layout + "+journal"
 
 	JournalPages = 128
@@ -60,8 +61,8 @@ type journal struct {
 	box  *seal.Box
 	next int // index of the next page to write
 
-	// entries holds the entries of the table's index that have changed since the last checkpoint,
-	// by bbolt key. A nil element means that the entry was removed.
+	// The `entries` map holds the directory entries that have changed since the last checkpoint. It
+	// is indexed by each entry's key in the bbolt file. A nil value marks a removed entry.
 	entries map[string]entry
 	hints   map[FeedbackKey]uint64
 	grown   bool // true if the schema is newer than the one in the bbolt file
@@ -95,14 +96,14 @@ func (db *DB) openJournal() error {
 	return nil
 }
 
-// blankPage returns the text that fills unused journal pages. A page of zeros would look like data
-// that the disk has lost (see hasWipedPage). With this filler, an intact journal never has such a
-// page, even after an interrupted write.
+// blankPage returns the filler text for an unused journal page. Zeros are not used as the filler,
+// because a page of zeros is taken as a sign of lost data (see hasWipedPage). An intact journal
+// therefore never has a page of zeros, even after an interrupted write.
 func blankPage() []byte { return bytes.Repeat([]byte("unused \n"), pageBytes/8) }
 
-// hasWipedPage reports whether either of the first two pages of b consists of one repeated byte,
-// such as the zeros of a lost extent or the 0xff of erased flash. It checks two pages because the
-// wiped region may start in the middle of the first.
+// hasWipedPage reports whether either of the first two pages of b consists of one repeated byte.
+// Such a page indicates lost data: a lost disk region reads as zeros, and erased flash reads as
+// 0xff. Two pages are checked because the damage may start in the middle of the first page.
 func hasWipedPage(b []byte) bool {
 	for page := range slices.Chunk(b[:min(len(b), 2*pageBytes)], pageBytes) {
 		if bytes.Count(page, page[:1]) == pageBytes {
@@ -219,8 +220,8 @@ func (db *DB) unsavedSize() (n int) {
 	return n
 }
 
-// saveJournal writes the journalled changes to the bbolt file. `keep` is true if the journal
-// remains in use afterwards.
+// saveJournal writes the journalled changes to the bbolt file. The argument `keep` says whether the
+// journal remains in use afterwards.
 func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) {
 	j := &db.journal
 	for _, slot := range slices.Sorted(maps.Keys(j.entries)) {

@@ -27,9 +27,10 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // them up in the index. It then sorts the matches by block to compare them with the stored rows.
 // Each index page and each block is therefore read only once, and memory use is one bit per row.
 //
-// A changed row is replaced in place. It keeps its import, its split and the day on which it was
-// first seen, but gets a new arrival time. With the old arrival time, a newer timestamp in the row
-// would seem to be in the future, and the row would expire early.
+// A changed row is replaced in place. It stays in the same import and split, and keeps the day on
+// which it was first seen. Its arrival time is reset, because the row may now have a timestamp that
+// is later than its old arrival time. Such a timestamp would be treated as being in the future, and
+// the row would expire early.
 type upsert struct {
 	tx     *table.Tx
 	name   string // file name, for error messages
@@ -43,13 +44,13 @@ type upsert struct {
 	index       *table.KeyIndex // the table's key index; nil until match opens it
 	absent      absentSets
 	timeChanges timeChanges
-	// `changed` collects the numeric values that a file adds or replaces, so that they can be
-	// validated. It is nil if the rows come from a batch instead of a file.
+	// The `changed` field collects, for validation, the numeric values that a file adds or
+	// replaces. It is nil if the rows come from a batch instead of a file.
 	changed changedValues
 	review  *validate.Review // validation of the incoming rows; may be nil
 
-	// `corrections` clears a validation warning once the rows that caused it are replaced with
-	// corrected rows. It is initialised by upsert.match.
+	// The `corrections` field tracks replaced rows, so that a validation warning can be cleared
+	// once the rows that caused it are corrected. upsert.match initialises the field.
 	corrections corrections
 
 	// row returns incoming row n, counting from 0. The result is valid until the next call. Access
@@ -57,8 +58,9 @@ type upsert struct {
 	row func(n int) (schemas.Row, error)
 	// `replaced` is an optional callback. It is called whenever a stored row is overwritten.
 	replaced func(before, after schemas.Row, wasHidden bool)
-	// `place` converts a line number in the whole input to a file name and a line number in that
-	// file. It is used if the input is a directory of files (see readers.CSV), and may be nil.
+	// `place` is an optional function for an input that consists of several files (see
+	// readers.CSV). Given a line number in the whole input, it returns the file's name and the line
+	// number within that file.
 	place *func(line int) (part string, own int)
 	// onlyAdds is true if stored rows must not be replaced, which is the case when a batch is
 	// retried. An incoming row that the table already has is then counted as unchanged, even if its
@@ -70,9 +72,9 @@ type upsert struct {
 	// columns that the row lacks; see absentSets.
 	byKey   *sorter.Sorter
 	matched []uint64 // one bit per incoming row, set if the table has the row
-	// `returning` holds the incoming rows that were stored once and later removed, so that their
-	// keys are still in the index. They are added again with their original first-seen time. Each
-	// record is (row number, 0, first-seen time).
+	// `returning` lists the incoming rows that the table once had but has since removed. Their keys
+	// are still in the index, so these rows regain their original first-seen time. Each record is
+	// (row number, 0, first-seen time).
 	returning *sorter.Sorter
 	pending   []replacement
 	counts    struct{ replaced, unchanged, recognised int }
@@ -96,9 +98,9 @@ func (u *upsert) close() {
 	}
 }
 
-// add registers the next incoming row for the merge, and returns its key. `absent` lists the
-// columns that the row lacks. It also clears the row's history columns, which hold sequences of ids
-// derived from earlier rows.
+// add registers the next incoming row for the merge, and returns the row's key. It also clears the
+// row's history columns, which hold sequences of ids derived from earlier rows. The argument
+// `absent` lists the columns that the row lacks.
 func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
 	key, ok := table.RowKey(u.keys, row)
 	if !ok {
@@ -130,12 +132,13 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	}
 	u.corrections = newCorrections(u.tx)
 	// Collect the incoming rows whose keys are already in the index. Sort them by the block that
-	// holds the matching stored row. Each record has these fields:
+	// holds the matching stored row. Each sort record holds:
 	//
 	//   - the block's number
-	//   - the row's key and number (two fields)
+	//   - the row's key and row number, packed into two fields
 	//   - a hash of the row's values
-	//   - the key's first-seen time, packed with the id of the row's set of missing columns
+	//   - the time at which the key was first seen, and a number that identifies the columns that
+	//     the row lacks, packed into one field
 	known := u.tx.NewSorter()
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
@@ -194,8 +197,8 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 }
 
 // repeatedKeyHint returns the hint for the error about duplicate keys. The usual hint is to add
-// another key column. If validation found that the keys appear to have been rounded, the hint
-// reports the rounding instead, because another key column would only hide that problem.
+// another key column. If the key values seem to have been rounded, the hint says so instead.
+// Another key column would only hide the rounding.
 func (u *upsert) repeatedKeyHint() string {
 	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
 		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
@@ -205,9 +208,9 @@ func (u *upsert) repeatedKeyHint() string {
 	return "set key: true on another column that distinguishes these rows, or remove the duplicates"
 }
 
-// compare compares incoming rows with the stored rows that have the same keys, and schedules the
-// changed rows for replacement. The group must be sorted by key, and the key index must map all of
-// its keys to the same block.
+// compare compares the incoming rows in `group` with the stored rows that have the same keys. It
+// schedules the changed rows for replacement. `group` must be sorted by key, and all of its stored
+// rows must be in the same block.
 func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	place := group[0][0]
 	err := u.tx.Read(place, rows)
@@ -247,9 +250,9 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	return u.replace(false)
 }
 
-// revives reports whether an expired stored row becomes usable when the same row is imported again.
-// It does if the row has no timestamp of its own, so that its age is measured from its arrival. The
-// import then restarts the row's retention period, as if the row were new.
+// revives reports whether importing an expired row again makes it usable. This is true for a row
+// without a timestamp, because the age of such a row is measured from its arrival. The import
+// restarts the row's retention period.
 func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	m := &rows.Meta[i]
 	if m.Hidden&table.HiddenExpired == 0 {
@@ -259,8 +262,8 @@ func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	return !dated
 }
 
-// replacement pairs an incoming row with the stored row that it will overwrite. n is the incoming
-// row's number. `place` identifies the stored row's block, and i is the row's index in that block.
+// replacement pairs an incoming row with the stored row that it will overwrite. The incoming row
+// has number `n`. The stored row is at index `i` of the block that `place` identifies.
 type replacement struct {
 	place  uint64
 	i, n   int
@@ -271,9 +274,9 @@ type replacement struct {
 // full reports whether the rows of the pending replacements would use about 4 MiB or more.
 func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >= 1<<19 }
 
-// replace overwrites stored rows with the incoming rows listed in u.pending. Pass true for
-// `newKeys` if the stored rows had no keys until now. Their keys are then added to the index, and
-// the rows keep their arrival times.
+// replace overwrites stored rows with the incoming rows listed in u.pending. `newKeys` is true if
+// the stored rows are receiving key values for the first time. In that case, the keys are added to
+// the index, and the rows keep their arrival times.
 func (u *upsert) replace(newKeys bool) error {
 	all, now := u.pending, u.tx.Now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
@@ -321,8 +324,9 @@ func (u *upsert) replace(newKeys bool) error {
 // appendNewRows appends the rows that the table does not have yet, and flushes the index.
 func (u *upsert) appendNewRows(ctx context.Context, a *engine.Appender) error {
 	next := 0
-	// addUpTo appends the new rows up to and including row number `end`. `first` is the first-seen
-	// time of that row's key, or 0 if the key is new.
+	// addUpTo appends the new rows up to and including row number `end`. The parameter `first`
+	// applies only to row `end`. It is the time at which that row's key was first seen, or 0 for a
+	// new key.
 	addUpTo := func(end int, first int64) error {
 		for ; next <= end; next++ {
 			if u.isMatched(next) {
@@ -359,7 +363,7 @@ func onlyFor(wanted bool, x int64) int64 {
 }
 
 // mergeFile merges a staged file into the table. It returns the import that holds the new rows, or
-// nil if there are none. The transaction must hold the lock.
+// nil if there are no new rows. The transaction must hold the edit lock.
 func (u *upsert) mergeFile(
 	ctx context.Context, file *stagedRows, done *Imported,
 ) (*engine.ImportRecord, error) {
@@ -390,9 +394,9 @@ func (u *upsert) mergeFile(
 	case u.newRows() == file.rows && u.returning.Len() == 0 && first == staged.Now:
 		return staged.Import, u.indexAll(file)
 	}
-	// The staged blocks cannot be kept as they are, for example because the table already has some
-	// of their rows. Copy the new rows into fresh, full blocks. Deleting the unwanted rows from the
-	// staged blocks instead could leave very many small blocks.
+	// The staged blocks cannot be stored unchanged, for example because they contain rows that the
+	// table already has. Copy the new rows into new, full blocks. This avoids the many small blocks
+	// that could result from deleting rows in place.
 	own := *staged.Import
 	own.ID = tx.NewImportID()
 	a := tx.AddImport(own)

@@ -17,16 +17,16 @@ type dryRun struct {
 }
 
 // identifies reports whether the dry run's schema has a key column, an owner column or a raw text
-// column. Rows that are already stored may lack values for such a column. The dry run must then
-// read even a file that was already imported, because the file could supply those values.
+// column. If so, the dry run must read the file even if it was imported before. The stored rows may
+// lack values for such a column, and the file could supply them.
 func (d *dryRun) identifies() bool {
 	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
 		func(c schemas.Column) bool { return c.Key || c.Owner || c.KeepsText() })
 }
 
-// DryRun returns the result that SetSchema followed by an import would have, without changing the
-// table. If schema is nil, it uses the table's current schema. If labels is not nil, the import is
-// done as in ImportIDX.
+// DryRun reports the result of setting the given schema and then importing the file. It does not
+// change the table. If `schema` is nil, it uses the table's current schema. If `labels` is not nil,
+// the file is read as IDX images; see ImportIDX.
 func (im *Importer) DryRun(
 	ctx context.Context, schema *schemas.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {

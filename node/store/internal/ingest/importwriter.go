@@ -22,8 +22,9 @@ type fileWriter struct {
 	src     Source
 	file    stagedRows
 	gate    *forget.Gate
-	// part is the split that all rows go to. It is empty if the rows are divided among several
-	// splits, by their keys or by the file's digest.
+	// `part` is the split (training, validation or test) that receives all of the file's rows. If
+	// it is empty, the rows are divided among the splits, based on their keys or on the file's
+	// digest.
 	part   engine.Part
 	upsert *upsert // nil if the table has no key
 
@@ -32,8 +33,9 @@ type fileWriter struct {
 	sheetWarnings []string // warnings about rows that a sheet may share with other sheets
 
 	baseSchema *schemas.Schema // the table's schema when the import started
-	// growth extends a copy of the schema with the new categories, ids and ranges that it finds in
-	// the file. Until the transaction acquires the edit lock, rows are validated against that copy.
+	// The `growth` field holds a copy of the schema, extended with the file's new categories, ids
+	// and ranges. Rows are validated against this copy until the transaction acquires the edit
+	// lock.
 	growth *growth.Growth
 }
 
@@ -137,9 +139,9 @@ func (f *fileWriter) commit(
 		}
 		return done, nil
 	case unchanged && f.src.readSettings().Settings == "":
-		// The file changes no rows and the user gave no format options. Do not save the options
-		// that were detected in the file. Its rows are already in the table, so they reveal nothing
-		// new about the format.
+		// Do not save the format options that were detected in this file. The user gave no options,
+		// and the table already has all of the file's rows, so nothing new was learnt about the
+		// format.
 		skipped.Dialect, done.Skipped.Notes = nil, nil
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)

@@ -37,7 +37,7 @@ or join a complete set. A job update that enables secure aggregation also waits 
 Example: choir job regroup purchase --yes`
 }
 
-// Run regroups the job.
+// Run asks for confirmation, and then makes the job form new fixed sets of nodes in its next round.
 func (c *regroupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	fmt.Fprintln(t.Err, regroupWarning)
 	if err := cli.Confirm(t, c.Yes, "regroup job "+c.Name+"?"); err != nil {

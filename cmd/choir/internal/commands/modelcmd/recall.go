@@ -106,13 +106,13 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// issueOrders submits the recall orders for a release. If `due` is true, it submits the order for
-// the release itself (o). If --reason is given, it also recalls the release's copies (releases with
+// issueOrders submits the recall orders for a release. If `due` is true, it submits o, the order
+// for the release itself. If --reason is given, it also recalls the release's copies (releases with
 // the same weights). Each copy needs its own order, because nodes identify models only by their
 // files.
 //
-// A new copy may be released in the meantime, so issueOrders rereads the audit log until all copies
-// are recalled. It returns the last log that it read.
+// Another copy could be released while the orders are being submitted. issueOrders therefore
+// rereads the audit log until every copy is recalled, and returns the log as it last read it.
 func (c *recallCommand) issueOrders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order, due bool,
 ) (log *recallLog, issued bool, _ error) {
@@ -238,14 +238,15 @@ func (l *recallLog) copies() (all []*audit.Order) {
 	return all
 }
 
-// addPendingCopies appends recall orders for the release's copies (releases with the same weights).
-// It skips a copy if other orders already cover all its files.
+// addPendingCopies appends a recall order for each copy of the recalled release. A copy is another
+// release with the same weights. A copy gets no order if other orders already list all of its
+// files.
 func (l *recallLog) addPendingCopies(orders []*audit.Order, reason string) []*audit.Order {
 	isWeights := func(r audit.Record) bool { return r.Kind() == audit.KindWeights }
 	if !slices.ContainsFunc(l.records, isWeights) {
-		// The audit log has no digests of model weights, because it predates protocol version 4.
-		// Copies can then be recognised only by sharing a file with the recalled release. The order
-		// for that release already covers those files.
+		// This audit log predates protocol version 4, so it has no digests of model weights.
+		// Without them, the only copies that can be found are releases that share a file with the
+		// recalled release. Shared files are already recalled, so no further order is needed.
 		return orders
 	}
 	named := l.orders.RecalledBlobs()

@@ -52,8 +52,8 @@ func (f *StudentFlags) check(file string) error {
 }
 
 // applyToPush copies the distillation flags into p, which describes the model to push. p.Model must
-// already be set. For a model that was imported from another program, a student is requested by
-// default, even without --public.
+// already be set. If the model was imported from another program, applyToPush requests a student by
+// default, whether or not --public is given.
 func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error) {
 	switch {
 	// With --teacher-outputs, the pushed model is itself a student, so no further student is
@@ -65,8 +65,8 @@ func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error)
 		}
 		return nil
 	case f.Student == noStudent && compress.Synthesises(p.Model.Schema):
-		// The user passed --student none. Say so explicitly in the job, because with this schema
-		// the coordinators would otherwise train a student on synthetic rows.
+		// The user passed `--student none`, so disable the student explicitly in the job. For this
+		// kind of schema, the coordinators would otherwise train a student on synthetic rows.
 		p.Student.Name = jobspec.NoStudent
 		return nil
 	}

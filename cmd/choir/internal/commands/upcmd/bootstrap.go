@@ -104,8 +104,8 @@ func (d *deployment) bootstrap(cfg coordinator.Config, deps coordinator.Deps) er
 			return err
 		}
 	}
-	// A new federation is being created, so any shops in up.json belong to an earlier federation.
-	// Remove them from the file.
+	// Clear the list of shops in the state file (up.json). This federation is new, so any listed
+	// shops belong to an earlier one.
 	if len(d.state.Shops) > 0 {
 		clear(d.state.Shops)
 		if err := d.saveState(); err != nil {

@@ -23,7 +23,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// joinLogFile is the node's log in the directory of choir join.
+// joinLogFile is the name of the log file that `choir join` writes for its node.
 const joinLogFile = "node.log"
 
 // roundLineInterval is the minimum time between two lines about the rounds of one job.
