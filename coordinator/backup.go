@@ -56,10 +56,11 @@ func (c upkeepService) Backup(
 	return nil
 }
 
-// stateToBackUp returns the state to write to a backup. It first asks the leader to confirm that
-// this coordinator's state is up to date. If that fails, it returns an error, unless `unconfirmed`
-// is true. In that case it builds the state from this coordinator's whole Raft log, including
-// uncommitted entries.
+// stateToBackUp returns the state to write to a backup. It asks the leader to confirm that this
+// coordinator's state is up to date, and normally returns an error if that fails.
+//
+// If `unconfirmed` is true, a failed confirmation is not an error. The state is then built from
+// this coordinator's whole Raft log, including uncommitted entries.
 func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
 	staleErr := c.freshness.confirm(ctx)
 	if staleErr == nil {
@@ -158,10 +159,12 @@ func readPart(r io.Reader, limit uint64) ([]byte, error) {
 	return body, err
 }
 
-// keptModels returns the optional blobs of a backup, which are included only if they are available.
-// These are the models that jobs retain from past rounds, and the blobs that idleBlobs returns.
-// Past models are omitted for old jobs without a retention limit, because such jobs keep the model
-// of every round.
+// keptModels returns the blobs that a backup includes only if they are available. These are the
+// models that jobs retain from past rounds, and other blobs that jobs can do without (see
+// idleBlobs).
+//
+// Old jobs without a retention limit keep the model of every round. Their past models are left out
+// of the backup.
 func keptModels(s *state.State) (out []state.Digest) {
 	live := backupBlobs(s)
 	for _, j := range s.Jobs {

@@ -125,8 +125,8 @@ func (u *freshnessChecker) confirm(ctx context.Context) error {
 	return u.catchUp(ctx)
 }
 
-// await is like the confirm method. If there is no leader, it also waits up to
-// cluster.CommitTimeout for an election.
+// await is like freshnessChecker.confirm, but waits for an election if there is no leader. It gives
+// up after cluster.CommitTimeout.
 func (u *freshnessChecker) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
@@ -155,9 +155,8 @@ func (u *freshnessChecker) catchUp(ctx context.Context) error {
 		u.replica.State().Index, index))
 }
 
-// withDiskError adds a likely cause to staleErr, an error that reports that this coordinator is out
-// of date. If the last write to the Raft log failed, it appends that disk error. Otherwise it
-// returns staleErr unchanged.
+// withDiskError appends the disk error to staleErr if the last write to the Raft log failed.
+// staleErr reports that this coordinator is out of date, and a failing disk is a likely cause.
 func (u *freshnessChecker) withDiskError(staleErr error) error {
 	if why := u.replica.LastWriteError(); why != nil {
 		return fmt.Errorf("%w: cannot write to disk: %w", staleErr, why)

@@ -25,7 +25,7 @@ type (
 	MaskedRound = masking.Round
 	// Spent is the privacy budget that a node has spent across all differentially private jobs.
 	Spent = budget.Spent
-	// SpentDays is the privacy budget that rows have spent, grouped by the day on which they
+	// SpentDays is the privacy budget spent on a node's rows, grouped by the day on which the rows
 	// arrived.
 	SpentDays = budget.SpentDays
 	// SpentPeriod is the privacy budget spent on the rows that first reached the node within a

@@ -14,8 +14,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// runDir describes where an experiment with real nodes (fidelity: system) stores its files. These
-// are the directories of the coordinators and nodes, and the state needed to resume the run.
+// runDir describes where an experiment with real nodes ("fidelity: system") stores its files. The
+// files include the directories of the coordinators and nodes, and the state needed to resume the
+// run.
 type runDir struct {
 	federation string // directory of coordinators and nodes
 	// testbed is the directory that stores the updates that nodes have computed. It also holds a
@@ -32,14 +33,15 @@ const (
 	federationDir = "federation"
 	testbedDir    = "lab"
 	lockFile      = ".lock"
-	// failedStepFile, inside testbedDir, records a round that diverged on the coordinators.
+	// failedStepFile records a round in which training diverged on the coordinators. The file is in
+	// testbedDir.
 	failedStepFile = "lost.json"
 	// inputsFile, inside testbedDir, holds the digests of the run's inputs.
 	inputsFile = "inputs.json"
 )
 
-// Founded reports whether dir, a RunConfig.Dir, contains a saved federation from which a run can be
-// resumed.
+// Founded reports whether a run's directory (RunConfig.Dir) contains a saved federation from which
+// the run can be resumed.
 func Founded(dir string) bool { return federation.Exists(filepath.Join(dir, federationDir)) }
 
 // openRunDir opens the run's directory, or creates a temporary one.

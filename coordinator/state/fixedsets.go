@@ -10,13 +10,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A fixed set is a list of nodes whose masked evaluations are always summed together. In a round
-// that sums gradients, the secure aggregation groups stay large so that they tolerate dropouts.
-// Each group may then contain several fixed sets. The gradients are summed per group, and the
-// evaluations are summed per fixed set.
+// A fixed set is a list of nodes whose masked evaluations are always summed together. Gradients are
+// summed over secure aggregation groups instead. These groups are kept large so that they tolerate
+// dropouts, and one group may contain several fixed sets.
 
-// Apart reports whether a masked round sums its evaluations per fixed set of nodes, while it sums
-// its gradients per secure aggregation group. m may be nil.
+// Apart reports whether a masked round sums evaluations and gradients over different nodes:
+// evaluations over each fixed set, and gradients over each secure aggregation group. m may be nil.
 func (m *Masks) Apart() bool { return m != nil && m.Grouping > 0 && !m.Whole }
 
 // SmallestSet returns the minimum number of nodes in one of the job's fixed sets.
@@ -88,13 +87,14 @@ func (m *Masks) wholeSets(group int) []uint64 {
 }
 
 // regroup handles an operator's request to dissolve a job's fixed sets, so that the job can form
-// new ones. If a round is open, the sets are dissolved when that round ends. The job loses its
-// officer's approval, because subtracting sums over the new sets from sums over the old sets can
-// reveal the values of individual nodes.
+// new ones. If a round is open, the sets are dissolved when that round ends.
+//
+// The job then needs a new approval from an officer. The difference between a sum over an old set
+// and a sum over a new set can reveal an individual node's values.
 //
 // An operator also uses this command to confirm that an unmasked job may switch to secure
-// aggregation. That switch has the same risk, because the coordinators have already seen each
-// node's individual values.
+// aggregation. That switch has a similar risk, because the coordinators have already seen each
+// node's values.
 func (t *transition) regroup(j *Job) error {
 	switches := j.Update.AwaitsRegrouping()
 	switch {
@@ -115,8 +115,8 @@ func (t *transition) regroup(j *Job) error {
 	}
 	j.Regroups = t.Log.Size() - 1
 	j.regroupIfRequested()
-	// j.Regroups is 0 if no round was open, so that the old fixed sets were dissolved immediately.
-	// In that case, adopt the fixed sets that other jobs have formed on the same table.
+	// If no round was open, the old fixed sets have just been dissolved and j.Regroups is 0. The
+	// job then adopts the fixed sets that other jobs have formed on the same table.
 	if j.Regroups == 0 {
 		t.inheritSets(j)
 	}

@@ -18,10 +18,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// maxCandidates returns the maximum number of model files that one evaluation round may evaluate.
-// The limit keeps the CloseRound command small, since it carries two histograms per file. The
-// original limit of 8 is enough for the variants of two models. Protocol version 2 raises it to
-// allow for more variants and the currently served model.
+// maxCandidates returns the maximum number of model files in one evaluation round. The limit keeps
+// the CloseRound command small, since that command carries two histograms per file.
+//
+// In protocol version 1 the limit is 8, which is enough for the variants of two models. Later
+// versions allow 16, to make room for more variants and for the currently served model.
 func (t *transition) maxCandidates() int {
 	if protocol.SmallVariants.In(t.Speaks()) {
 		return 16
@@ -43,9 +44,8 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 	}
 	if last := j.Current(); last != nil {
 		number, attempt = last.Number+1, j.Past+1
-		// An abandoned round is normally attempted again. An abandoned evaluation round is not, if
-		// more training rounds have since been added to the job. The new training rounds must run
-		// first.
+		// An abandoned round is normally attempted again. The exception is an evaluation round of a
+		// job that has since been given more training rounds. Those training rounds must run first.
 		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
 		if last.Phase == PhaseAbandoned && again && !j.isRoundConsumed(last) {
 			number, attempt = last.Number, max(last.Attempt, j.Past)+1
@@ -67,9 +67,9 @@ func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.R
 	return &choirv1.RoundKey{Job: j.Name, Round: number, Attempt: attempt}, kind, true
 }
 
-// openRound opens a round. It samples the cohort from the available nodes that have enough budget,
-// and reserves that budget. In a private job, the round's privacy cost is added to the ledger for
-// every invited node as soon as the round opens.
+// openRound opens a round. It samples the cohort from the available nodes that have enough budget
+// left, and reserves the budget that the round needs. In a private job, it also immediately adds
+// the round's privacy cost to the ledger for every invited node.
 func (t *transition) openRound(c *choirv1.OpenRound) error {
 	j, err := t.editJob(c.GetKey().GetJob())
 	if err != nil {
@@ -214,13 +214,13 @@ func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error)
 }
 
 // Eligible returns the sorted names of the nodes that a job may invite, whether or not they are
-// online. A node is eligible if it is not revoked and its labels match the job's where conditions.
+// online. A node is eligible if it is not revoked and its labels match the job's `where` setting.
 func (s *State) Eligible(spec *choirv1.JobSpec) []string {
 	return slices.DeleteFunc(s.NodeNames(), func(name string) bool { return !s.Nodes[name].May(spec) })
 }
 
 // May reports whether a job may invite the node. The node must not be revoked, and its labels must
-// match the job's where conditions.
+// match the job's `where` setting.
 func (n Node) May(spec *choirv1.JobSpec) bool {
 	return !n.Revoked && !slices.ContainsFunc(spec.Where, func(m *choirv1.LabelMatch) bool {
 		return !slices.Contains(m.Values, n.Labels[m.Label])
@@ -228,8 +228,8 @@ func (n Node) May(spec *choirv1.JobSpec) bool {
 }
 
 // Budget checks the node against the job's limit on training rounds per node (budget_rounds).
-// `left` is true if the node is below the limit. `unreserved` is true if the node is below the
-// limit even when the open rounds that have invited it are counted.
+// `left` is true if the node is below the limit. `unreserved` is stricter: it also counts the open
+// rounds to which the node has been invited.
 func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unreserved bool) {
 	if kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.BudgetRounds == 0 {
 		return true, true
@@ -288,9 +288,9 @@ func (t *transition) cohort(
 	return fedavg.Cohort(c.Seed, free, want), nil
 }
 
-// Invite returns the maximum number of nodes that a round invites. A job may invite a percentage
-// more than its goal (over-selection), so that the round need not wait for unresponsive nodes. The
-// result is at most fedavg.MaxUpdates, or [MaxMasked] for a masked job.
+// Invite returns the maximum number of nodes that a round invites. A job may invite more nodes than
+// its goal (over-selection), so that the round need not wait for unresponsive nodes. The result is
+// at most fedavg.MaxUpdates, or [MaxMasked] for a masked job.
 func Invite(spec *choirv1.JobSpec) int { return cohortSize(spec, jobspec.Declare(spec)) }
 
 func cohortSize(spec *choirv1.JobSpec, d jobspec.Declared) int {
@@ -354,13 +354,12 @@ func planDigest(cluster string, j *Job, r *Round) Digest {
 	return sha256.Sum256(w.Buf)
 }
 
-// compact returns a copy of `rounds` without the details of old attempts: their node lists,
+// compact returns a copy of `rounds` in which old attempts no longer have their node lists,
 // accepted updates and histograms. These details are needed only to issue receipts for recent
 // rounds.
 //
-// An attempt is old once the job has advanced by more than KeepRounds rounds. An abandoned attempt
-// is also old once KeepRounds newer attempts exist, because a single round may be attempted many
-// times.
+// An attempt is old once the job is more than KeepRounds rounds past it. A single round may be
+// attempted many times, so an abandoned attempt is also old once KeepRounds newer attempts exist.
 func compact(rounds []*Round, number uint64) []*Round {
 	rounds = slices.Clone(rounds)
 	for i, r := range rounds {

@@ -2,10 +2,12 @@ package job
 
 import "reflect"
 
-// Experiments share many keys with jobs, but simulate.Experiment cannot embed a Description,
-// because it is a public type whose fields programs set by name. Instead, this file copies values
-// between the fields of the two types that have the same YAML key. The experiment arguments are of
-// type *simulate.Experiment. They are declared as any to avoid an import cycle.
+// Experiments share many YAML keys with jobs. However, simulate.Experiment cannot embed a job's
+// Description, because other programs set the fields of simulate.Experiment by name. This file
+// therefore copies values between the two types, matching fields by their YAML key.
+//
+// Each `experiment` argument is a *simulate.Experiment. It is declared as `any` to avoid an import
+// cycle.
 
 // FromExperiment returns a job description with the keys that an experiment has in common with
 // jobs. Keys that the experiment omits get the job defaults. The caller must have checked that the
@@ -16,20 +18,21 @@ func FromExperiment(experiment any) Description {
 	return d
 }
 
-// ToExperiment copies the settings that jobs and experiments have in common to the experiment. It
-// skips settings that have the default value for jobs. This is because a run is identified by its
-// settings: filling in the default of a newly added setting would change the identity of existing
-// runs.
+// ToExperiment copies the job's settings to the matching fields of the experiment.
+//
+// It skips settings that have their default value. An experiment's run is identified by its
+// settings, so filling in the default of a newly added setting would change the identity of
+// existing runs.
 func (d Description) ToExperiment(experiment any) {
 	copyKeys(reflect.ValueOf(experiment).Elem(), reflect.ValueOf(d), reflect.ValueOf(Defaults()))
 }
 
-// copyKeys copies each field of the struct `from` to the field of `to` that has the same YAML key.
-// It skips fields that have their default value. `unset` holds those defaults, and has the same
-// type as `from`.
+// copyKeys copies fields from one struct (`from`) to another (`to`), matching them by YAML key. It
+// skips fields that have their default value. The defaults are in `unset`, which has the same type
+// as `from`.
 //
-// Two matching fields may have different integer types. They may also have different struct types,
-// which are then copied field by field.
+// Matching fields may have different integer types. If they have different struct types, they are
+// copied field by field.
 func copyKeys(to, from, unset reflect.Value) {
 	targets := fieldsByKey(to.Type())
 	for key, index := range fieldsByKey(from.Type()) {

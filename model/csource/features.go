@@ -9,9 +9,10 @@ import (
 	"choir.example/model"
 )
 
-// features emits the first part of the C function predict(). That part reads the input struct and
-// computes the features; it mirrors Schema.ReadInputs and Statistics.RowFeatures. The method also
-// emits the C function clear(), which sets all inputs to missing.
+// features emits the first part of the C function predict(), which reads the input struct and
+// computes the features. The emitted code mirrors Schema.ReadInputs and Statistics.RowFeatures.
+//
+// It also emits the C function clear(), which marks all inputs as missing.
 func (p *program) features(m *model.Model, fields []field) vector {
 	p.functions.WriteString("void $clear($input *in) {\n")
 	p.emit("$notes notes;\nnotes.missing = notes.replaced = notes.refused = 0;")

@@ -17,8 +17,8 @@ import (
 // than recommenders have a nil *histories.
 type histories struct {
 	schema *schemas.Schema
-	// deps is used to look up the table on each use, because the table may be created or dropped at
-	// any time.
+	// deps gives access to the node's table. The table is looked up every time it is needed,
+	// because it may be created or dropped at any time.
 	deps *Deps
 	lock *tableLock // the table's lock; acquire it before mu
 	// maxRows returns how many of the table's newest rows to load; see Server.HistoryRows.
@@ -36,8 +36,8 @@ type histories struct {
 }
 
 // tableLock keeps a table consistent with the customer histories that recommenders hold in memory.
-// The server holds it while writing feedback or rows to both. It also holds the lock while loading
-// the histories from the table.
+// The server holds the lock while it adds feedback or rows to the table and the histories. It also
+// holds the lock while it loads the histories from the table.
 type tableLock struct {
 	sync.Mutex
 	writing atomic.Bool
@@ -59,9 +59,10 @@ func (f *tableLock) lockForWrite() (done func()) {
 }
 
 // newHistories loads the customers' past items for a recommender model, and returns nil for other
-// models. It loads them immediately, so that no request has to wait. All recommenders share the row
-// limit Deps.HistoryRows, so newHistories first reloads the other recommenders with their reduced
-// share.
+// models. It loads them immediately, so that no request has to wait.
+//
+// The row limit (Deps.HistoryRows) is divided among all recommenders. A new recommender reduces the
+// others' shares, so their histories are reloaded first.
 func (s *Server) newHistories(m *model.Model) *histories {
 	if s.deps.Store == nil && s.deps.Tables == nil || schemas.NewHoldings(m.Schema, nil) == nil {
 		return nil
@@ -90,9 +91,9 @@ func (s *Server) HistoryRows() int {
 	return (s.deps.HistoryRows + n - 1) / n
 }
 
-// fresh reports whether the customer histories in memory are up to date with the table. They still
-// count as up to date if they lack only a write that is in progress. That write has not been
-// acknowledged to its client yet, so no request needs to see its rows.
+// fresh reports whether the customer histories in memory are up to date with the table. It ignores
+// a write to the table that is still in progress. That write has not been acknowledged yet, so no
+// request needs to see its rows.
 func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()

@@ -40,9 +40,9 @@ type prediction struct {
 	// zoneless is true if the request gave the time of at least one row without a time zone.
 	zoneless bool
 
-	// extendedRows holds the inputs after a second parse, which includes the columns and values
-	// that the table has but the release lacks. `extended` is the schema of these rows, or nil if
-	// no second parse was needed. See readExtended.
+	// `extended` is the release's schema plus the columns and values that only the node's table
+	// has. It is nil if no such schema was needed. extendedRows holds the inputs as parsed with
+	// this schema. See readExtended.
 	extended     *schemas.Schema
 	extendedRows []schemas.Row
 	// rawInputs holds the original input values that the parsed rows cannot represent, as encoded
@@ -74,8 +74,8 @@ type recentPredictions struct {
 	models   []modelRef
 	blocks   []*block // storage for row values, oldest first
 	capacity int64    // total number of float64 values that the blocks can hold
-	// droppedBlocks is the number of blocks removed from the front of blocks so far. Subtracting it
-	// from a block's number gives the block's index.
+	// droppedBlocks is the number of blocks removed from the front of the `blocks` slice so far.
+	// Subtracting it from a block's number gives the block's index in that slice.
 	droppedBlocks uint32
 	spare         *block // the last dropped block, for reuse; may be nil
 }
@@ -83,9 +83,9 @@ type recentPredictions struct {
 // modelRef holds a model and the number of cached predictions that refer to it.
 type modelRef struct {
 	model *model.Model
-	// extended is set if the predictions' inputs were parsed a second time, to include the columns
-	// and values that the table has but the release lacks. It is the schema used for that second
-	// parse. The cache stores the resulting rows directly after each prediction's ordinary rows.
+	// `extended` is the release's schema plus the columns and values that only the node's table
+	// has. It is nil unless the inputs were parsed a second time with this schema. The cache stores
+	// the rows from that second parse directly after each prediction's ordinary rows.
 	extended *schemas.Schema
 	refs     int
 }
@@ -96,9 +96,9 @@ type predictionEntry struct {
 	at    int64  // Unix time in nanoseconds
 	model uint32 // index of the prediction's model in recentPredictions.models
 	count int32  // number of rows
-	// block and offset locate the prediction's row values in the cache's storage. A block keeps its
-	// number when older blocks are dropped. To get its index in recentPredictions.blocks, subtract
-	// recentPredictions.droppedBlocks.
+	// `block` and `offset` locate the prediction's row values in the cache's storage. `block` is a
+	// block number, which does not change when older blocks are dropped. Subtract
+	// recentPredictions.droppedBlocks from it to get an index into recentPredictions.blocks.
 	block  uint32
 	offset uint32
 	width  int32 // values per row; 0 if the inputs were not cached
@@ -108,9 +108,9 @@ type predictionEntry struct {
 
 	zoneless bool // true if the request gave a time without a time zone
 	erased   bool // true if the inputs were overwritten because a customer was erased
-	// orphans is the number of rows in this prediction that had no owner. It is set when the
-	// prediction is erased because another of its rows belongs to an erased customer. Later
-	// searches for a customer still report this number; see recentPredictions.search.
+	// `orphans` is the number of rows in this prediction that had no customer id. It is set when
+	// the whole prediction is erased because one of its other rows belongs to an erased customer.
+	// Later searches for a customer's rows still report this number; see recentPredictions.search.
 	orphans uint16
 }
 

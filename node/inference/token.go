@@ -50,10 +50,11 @@ func openToken(dir string, rand io.Reader) (token, error) {
 	return token(text), nil
 }
 
-// isDamagedToken reports whether text looks like a corrupted token file. That is the case if it is
-// a truncated hexadecimal token, or contains bytes that are invalid in an HTTP header. Any other
-// short text was probably chosen by the node owner. It does not count as damaged, so that the owner
-// gets an error and the token is not silently replaced.
+// isDamagedToken reports whether the text of a token file looks corrupted. That is the case if the
+// text is a truncated hexadecimal token, or contains bytes that are invalid in an HTTP header.
+//
+// Any other token that is too short was probably chosen by the node owner. It is not treated as
+// damaged, because a damaged token is silently replaced, whereas the owner should get an error.
 func isDamagedToken(text string) bool {
 	return len(text) < 32 && strings.Trim(text, "0123456789abcdef") == "" ||
 		!utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl)

@@ -26,8 +26,8 @@ type maskedAttempt struct {
 	places map[string]memberIndex // position of each member, by node name
 
 	// `inSets` is true if the attempt sums evaluations and statistics over fixed sets of nodes.
-	// `whole` is true if each masking group is exactly one fixed set, as it always is for tree
-	// models.
+	// `whole` is true if each secure aggregation group is exactly one fixed set. That is always the
+	// case for tree models.
 	inSets, whole bool
 	// evaluated is true if the round's result includes the evaluations of at least one fixed set.
 	evaluated bool
@@ -57,8 +57,8 @@ func (g *groupHistory) names(set uint64) (names []string) {
 }
 
 // isWholeGroup reports whether the given nodes can be summed together without splitting one of the
-// job's fixed sets. They must either be exactly one fixed set, or all be outside any fixed set. The
-// nodes must be sorted.
+// job's fixed sets. That is true if the nodes form exactly one fixed set, or if none of them
+// belongs to a fixed set. The nodes must be sorted.
 func (j *jobHistory) isWholeGroup(nodes []string) bool {
 	for _, node := range nodes {
 		if fixed, ok := j.fixed[node]; ok {
@@ -92,8 +92,9 @@ func (h *history) findMaskedAttempt(
 	return j, a, a.checkStep(what, s)
 }
 
-// checkStep rejects a record that is out of order in a masked attempt. `s` is the step of secure
-// aggregation that the attempt must have just completed. Records of unmasked attempts always pass.
+// checkStep returns an error if a record of a masked attempt is out of order. The record is valid
+// only directly after step `s` of secure aggregation. For an unmasked attempt, checkStep returns
+// nil.
 func (a *attemptHistory) checkStep(what Record, s step) error {
 	if a.masks == nil || a.masks.step == s {
 		return nil
@@ -297,12 +298,15 @@ func (h *history) void(r *RoundVoid) error {
 	return nil
 }
 
-// mayRepeat reports whether a later run may compute the sum of a void round again. The job must be
-// recurring and must not use differential privacy. The sum must also have been over fixed sets of
-// nodes.
+// mayRepeat reports whether a later run may recompute the sum of a void round. All of the following
+// must be true:
 //
-// That last condition cannot be checked if the round's records were lost in a restore from backup
-// (RoundVoid.Skipped). The nodes must then check it themselves.
+//   - The job is recurring.
+//   - The job does not use differential privacy.
+//   - The round summed over fixed sets of nodes.
+//
+// The last condition is not checked if a restore from backup lost the round's records
+// (RoundVoid.Skipped). The nodes must then check that condition themselves.
 func (j *jobHistory) mayRepeat(r *RoundVoid) bool {
 	m := j.last.masks
 	return j.mayRecur() && !j.terms.Protects() && (r.Skipped || m.inSets && m.whole)

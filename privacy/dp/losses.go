@@ -7,15 +7,19 @@ import "math"
 //
 //	mass[i] * exp(logScale - tilt*loss(i))
 //
-// The stored masses are thus the probabilities weighted by exp(tilt*loss), which is called
-// exponential tilting. The round-off error of an FFT is proportional to the largest mass, and would
-// otherwise swamp tail probabilities as small as delta. Tilting makes the masses near epsilon
-// large, and commutes with convolution.
+// The stored masses are thus the probabilities weighted by exp(tilt*loss). This weighting is called
+// exponential tilting.
 //
-// All methods except normalised return a new value and do not modify mass.
+// Distributions are convolved with an FFT, whose round-off error is proportional to the largest
+// mass. Without tilting, that error would swamp tail probabilities as small as delta. Tilting
+// prevents this by enlarging the masses of losses near epsilon. It can be applied first because it
+// commutes with convolution.
+//
+// Only the `normalised` method modifies the masses. All other methods return a new value.
 type lossDistribution struct {
-	// first is the smallest loss, and grid is the spacing between losses. The spacing is a power of
-	// two and first is a multiple of it, so every loss is exact in floating point.
+	// `first` is the smallest loss, and `grid` is the spacing between losses. The spacing is a
+	// power of two, and `first` is a multiple of the spacing. Every loss is therefore exact in
+	// floating point.
 	first, grid    float64
 	mass           []float64
 	tilt, logScale float64
@@ -63,8 +67,8 @@ func (d lossDistribution) trimmed() lossDistribution {
 }
 
 // normalised scales d.mass in place so that it sums to 1, and adjusts d.logScale to compensate. It
-// also increases d.logScale slightly, so that the probabilities remain upper bounds despite
-// round-off errors in the preceding operation.
+// also adds a small margin to d.logScale. The margin ensures that round-off errors cannot make the
+// probabilities too low.
 func (d lossDistribution) normalised() lossDistribution {
 	var sum float64
 	for _, m := range d.mass {

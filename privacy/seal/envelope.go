@@ -149,8 +149,9 @@ func (u *SignedUpdate) SealedTo(recipients []string) bool {
 		func(r string) bool { return !slices.Contains(u.recipients, r) })
 }
 
-// Verify checks both signatures, and that the recipient who decrypted the envelope is in the signed
-// list of recipients. key must be the enrolled key of the node that the payload names.
+// Verify checks the envelope's two signatures. It also checks that the recipient who decrypted the
+// envelope is in the signed list of recipients. `key` must be the enrolled public key of the node
+// that the payload names.
 func (u *SignedUpdate) Verify(key ed25519.PublicKey) error {
 	if !Verify(key, domainUpdate, u.Digest[:], u.signature) {
 		return fmt.Errorf("update: %w", ErrSignature)

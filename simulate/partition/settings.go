@@ -16,26 +16,28 @@ import (
 type Settings struct {
 	// Kind of partition, one of Kinds. The default is iid.
 	Kind string `json:"kind,omitempty" yaml:"kind"`
-	// Number of nodes. The default is 10. For the kinds column and natural, it is one node per
-	// distinct value.
+	// Number of nodes. The default is 10. The "column" and "natural" partitions default to one node
+	// per distinct value.
 	Nodes int `json:"nodes,omitempty" yaml:"nodes" usual:"10, or one node per distinct value"`
 
-	// For shards: the number of shards per node. The default is 2.
+	// For the "shards" partition: the number of shards per node. The default is 2.
 	Shards int `json:"shards,omitempty" yaml:"shards" usual:"2"`
-	// For labels: the number of labels per node. The default is 2.
+	// For the "labels" partition: the number of labels per node. The default is 2.
 	Labels int `json:"labels,omitempty" yaml:"labels" usual:"2"`
-	// For dirichlet and quantity-dirichlet: the concentration parameter. The default is 0.5.
+	// For the "dirichlet" and "quantity-dirichlet" partitions: the concentration parameter. The
+	// default is 0.5.
 	Alpha float64 `json:"alpha,omitempty" yaml:"alpha" usual:"0.5"`
-	// For quantity-lognormal: the standard deviation of the logarithm of a node's size. The default
-	// is 1.
+	// For the "quantity-lognormal" partition: the standard deviation of the logarithm of a node's
+	// size. The default is 1.
 	Sigma float64 `json:"sigma,omitempty" yaml:"sigma" usual:"1"`
-	// For quantity-power-law: the exponent. The default is 1.
+	// For the "quantity-power-law" partition: the exponent. The default is 1.
 	Exponent float64 `json:"exponent,omitempty" yaml:"exponent" usual:"1"`
-	// For dirichlet and the quantity kinds: the minimum number of examples per node. The default is
-	// 10, or a quarter of the mean number per node if that is smaller.
-	Least  int    `json:"least,omitempty" yaml:"least" usual:"10 or less"`
-	Column string `json:"column,omitempty" yaml:"column"` // for kind column: the column's name
-	// For noise: the noise variance on the last node. The default is 0.1.
+	// For the "dirichlet" and "quantity-…" partitions: the minimum number of examples per node. The
+	// default is 10, or a quarter of the mean number per node if that is smaller.
+	Least int `json:"least,omitempty" yaml:"least" usual:"10 or less"`
+	// for the "column" partition: the column's name
+	Column string `json:"column,omitempty" yaml:"column"`
+	// For the "noise" partition: the variance of the noise on the last node. The default is 0.1.
 	Variance float64 `json:"variance,omitempty" yaml:"variance" usual:"0.1"`
 }
 
@@ -70,10 +72,12 @@ var kinds = map[string]kindInfo{
 	}},
 }
 
-// defaultMinSize returns the minimum number of examples per node, which is minSize unless that is
-// 0. The default is 10, as in Li et al. 2022. For small data sets, the default is lowered to a
-// quarter of the mean number of examples per node. Otherwise almost no random partition would reach
-// the minimum.
+// defaultMinSize returns the minimum number of examples per node. It returns minSize if that is not
+// 0.
+//
+// The default is 10, as in Li et al. 2022. A random partition of a small data set would almost
+// never give every node that many. The default is therefore capped at a quarter of the mean number
+// of examples per node.
 func defaultMinSize(minSize, examples, nodes int) int {
 	if minSize != 0 {
 		return minSize

@@ -9,8 +9,8 @@ import (
 )
 
 // Accuracy, AUC and loss are reported for each evaluated round. All other metrics are reported only
-// for the final model. The prediction task, such as classification or regression, defines their
-// keys.
+// for the final model. Which other metrics exist depends on the prediction task, such as
+// classification or regression.
 
 // perRoundMetrics lists the metrics that a report tracks round by round.
 var perRoundMetrics = []string{"accuracy", "auc", "log_loss", "perplexity"}
@@ -48,8 +48,9 @@ func (r *Report) OnlyLoss() bool {
 	return !r.Classifies() && slices.Equal(r.Others(), []string{"loss"})
 }
 
-// Other returns the mean and range over the seeds of the named metric, which must be one of those
-// that Report.Others returns. All fields are NaN if these runs do not have the metric.
+// Other returns the named metric's mean and range across the setup's runs, which differ in their
+// seed. The name must be one that Report.Others returns. All fields are NaN if the runs do not have
+// the metric.
 func (s *Setup) Other(name string) Spread {
 	return s.spreadOf(func(r *Run) (float64, bool) {
 		value, ok := r.Result.Figures[name]

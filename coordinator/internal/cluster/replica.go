@@ -32,9 +32,9 @@ var ErrNotLeader = errors.New("this coordinator is not the leader")
 // ApplyTimeout is the timeout for adding a command to the leader's queue.
 const ApplyTimeout = 2 * time.Second
 
-// maxAppendEntries is the maximum number of log entries in one Raft message; maxAppendBytes limits
-// their total size. The raft library's default of 64 is too low, because replication then stalls
-// when many entries are waiting.
+// maxAppendEntries is the maximum number of log entries in one Raft message. With the raft
+// library's default of 64, replication stalls when many entries are waiting. See maxAppendBytes for
+// the limit on their total size.
 const maxAppendEntries = 512
 
 // Replica connects the state machine of package state to Raft. It applies committed commands in
@@ -275,8 +275,7 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 		return 0, &RefusedError{fmt.Errorf("the command has %d bytes; the maximum is %d", len(command),
 			state.MaxCommand)}
 	}
-	// Reject a command that some coordinators might be too old to read, before it enters the Raft
-	// log.
+	// Keep a command out of the Raft log if some coordinators might be too old to read it.
 	if err := r.State().Understands(command); err != nil {
 		return 0, &RefusedError{err}
 	}
@@ -305,8 +304,10 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 func (r *Replica) AnnounceCommit() { r.Raft.Barrier(ApplyTimeout) }
 
 // await starts a Raft operation and waits until it completes or ctx is done. If ctx is done first,
-// the outcome is unknown. The wrapper is needed because Raft operations have no deadline, and can
-// block for long while Raft retries saving its term or receives a snapshot.
+// the operation's outcome is unknown.
+//
+// Raft operations have no deadline of their own. They can block for a long time, for example while
+// Raft retries a write of its term or receives a snapshot.
 func await[F raft.Future](ctx context.Context, r *Replica, ask func() F) (none F, _ error) {
 	type answer struct {
 		future F
@@ -539,9 +540,10 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	return fsmSnapshot{r.State()}, r.haltError
 }
 
-// Restore replaces the state with the content of a snapshot. If the snapshot was written by a newer
-// version of choir, the replica halts and Restore rejects all further snapshots. Falling back to an
-// older snapshot would not work, because the log entries that follow it have been deleted.
+// Restore replaces the state with the content of a snapshot.
+//
+// If the snapshot was written by a newer version of choir, the replica halts. Restore then rejects
+// older snapshots too, because the log entries needed to catch up from them have been deleted.
 func (f *FSM) Restore(rc io.ReadCloser) error {
 	if f.haltError != nil {
 		return errors.Join(f.haltError, rc.Close())

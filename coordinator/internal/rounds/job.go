@@ -61,7 +61,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			lastLogged = ""
 			continue
 		}
-		if text := err.Error(); text != lastLogged { // Log an error only once if it repeats.
+		if text := err.Error(); text != lastLogged { // Do not log the same error twice in a row.
 			lastLogged = text
 			log.Warn("round did not complete", "error", err)
 		}

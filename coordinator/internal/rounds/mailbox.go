@@ -26,11 +26,11 @@ type stepMessages struct {
 
 // nodeMessage is a verified secure aggregation message from a node.
 type nodeMessage struct {
-	// message is the content of the message. In the unmask step it holds decrypted secret shares,
-	// which must be kept secret.
+	// `message` is the content that the node sent. In the protocol's "unmask" step, it holds
+	// decrypted secret shares, which must not be disclosed.
 	message []byte
-	// keys holds the public keys that the node has announced. In the keys step they are for this
-	// round, and in the input step they are for the next round.
+	// `keys` holds the public keys that the node has announced. In the protocol's "keys" step, they
+	// are for this round. In its "input" step, they are for the next round.
 	keys *secagg.Announcement
 	// probe is true if the message is a test of whether the node computes its masks correctly; see
 	// probe.go.

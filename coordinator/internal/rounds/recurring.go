@@ -98,29 +98,30 @@ func (rs *Rounds) scheduledPlan(
 		return review.Plan{}
 	}
 	plan, _ := review.Next(s.PastOf(j), now, true)
-	// This is a regular run, not a trial. Always set plan.Why, because a zero Plan would mean that
-	// the run has no plan.
+	// This is a regular run, not a trial. Never leave plan.Why empty. The plan could then equal the
+	// zero value, which means "no plan".
 	plan.Trial, plan.Why = false, cmp.Or(plan.Why, review.Due)
 	return plan
 }
 
 // mayPlan reports whether a job's next run may follow a plan, such as training only on recent rows.
 //
-// Plans have a privacy cost: the difference between the sums over two ranges of rows reveals extra
-// information. Collecting statistics a second time has the same risk. A masked job may therefore
-// use plans only if its job terms allow it to collect new statistics.
+// Plans have a privacy cost, because subtracting the sums over two ranges of rows reveals extra
+// information. Collecting column statistics a second time has the same cost, so one permission
+// covers both. A masked job may use plans only if its job terms allow it to collect new statistics.
 func (rs *Rounds) mayPlan(ctx context.Context, s *state.State, j *state.Job) bool {
 	spec := j.MustSpec()
 	return s.RunsByPlan(j) && j.MayRenew() && !skipsPlansFor(s, spec,
 		olderNodes(s, spec, rs.presence.Survey(ctx, s, j.Name, SeenWindow(spec))))
 }
 
-// skipsPlansFor reports whether a job should train on all rows because some nodes (`older`) are too
-// old to follow a plan, such as training only on recent rows.
+// skipsPlansFor reports whether a job must train on all rows instead of following a run plan, such
+// as training only on recent rows. `older` lists the nodes whose version of choir does not support
+// plans.
 //
-// If there are such nodes, the result is normally true. It is false if the served release was
-// trained only on recent rows and the job has enough nodes without the old ones. The job then
-// excludes the old nodes rather than train on outdated rows again.
+// If there are such nodes, the job normally skips its plans. However, if the served release was
+// trained only on recent rows, the job avoids going back to outdated rows. It excludes the old
+// nodes instead, provided that enough other nodes remain.
 func skipsPlansFor(s *state.State, spec *choirv1.JobSpec, older []string) bool {
 	served, _ := s.Baseline(spec)
 	return len(older) > 0 && (served.Train == review.Window{} || dependsOnNodes(s, spec, older))
@@ -154,8 +155,9 @@ func CheckPlan(j *state.Job, speaks uint32) error {
 	return CheckProtocol(&choirv1.JobSpec{Protocol: protocol.RunPlans.Version()}, speaks)
 }
 
-// Survey collects from all coordinators the status of the nodes seen within the given time. It
-// marks nodes whose version of choir is too old for the job's current run as unable to participate.
+// Survey asks all coordinators for the status of the nodes that they have seen recently (`within`).
+// It marks a node as unable to participate if the node's version of choir is too old for the job's
+// current run.
 func (rs *Rounds) Survey(
 	ctx context.Context, s *state.State, j *state.Job, within time.Duration,
 ) presence.Statuses {
@@ -185,10 +187,10 @@ func (rs *Rounds) DescribeRun(
 	}
 }
 
-// WhyUnplanned explains why a recurring job cannot adapt to concept drift, and how to fix that. It
-// also reports if the job can adapt only by excluding nodes that run an old version of choir. The
-// result is a list of notes for the job's status. It is nil if there is no such problem, or if this
-// kind of job never adapts.
+// WhyUnplanned returns notes for a recurring job's status. The notes explain why the job cannot
+// adapt to concept drift, and how to fix that. There is also a note if the job must exclude nodes
+// with an old version of choir in order to adapt. The result is nil if there is no problem, or if
+// this kind of job never adapts.
 func WhyUnplanned(s *state.State, j *state.Job, all presence.Statuses) []string {
 	spec := j.MustSpec()
 	switch {

@@ -137,9 +137,9 @@ func (rs *Rounds) close(
 		cmd.Sets = all.sets
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && sum.Cut.Updates >= int64(spec.MinimumCohort) {
-		// Publish the fraction of coordinates that were outside the quantisation grid. The number
-		// of updates that reported it must be at least the minimum cohort size. With fewer, the
-		// fraction would reveal too much about individual nodes.
+		// Publish the fraction of coordinates that were outside the quantisation grid. The
+		// condition above requires that at least a minimum cohort of nodes reported this fraction.
+		// With fewer nodes, it would reveal too much about each of them.
 		cmd.CutPpm = sum.CutMillionths()
 	}
 	return rs.ProposeAsLeader(ctx,

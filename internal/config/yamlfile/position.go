@@ -21,8 +21,9 @@ func Locate(path string, err error) error {
 	return fmt.Errorf("%s: %w", Position(path, settingErr.Path), err)
 }
 
-// Position returns PATH:LINE for the setting with the given dotted keys. If the file does not
-// contain the setting, the line is that of the enclosing section.
+// Position returns the location of a setting in a YAML file, as PATH:LINE. `keys` holds the
+// setting's YAML keys, joined by dots. If the file does not contain the setting, the line is that
+// of the enclosing section.
 func Position(path, keys string) string {
 	if path == "" {
 		return "configuration"

@@ -102,10 +102,11 @@ func (c *collection) guessPositive(label *sharedColumn) string {
 	return word
 }
 
-// givePositive records which label value means true (`positive`) in the format options of each file
-// that contains this value. Every other file must use standard booleans that cannot be misread, or
-// givePositive returns an error. For example, suppose that the files use 1 for false and 2 for
-// true. A file whose labels are all 1 is rejected, because its 1 would be read as true.
+// givePositive records which label value means true (`positive`) in each file's format options.
+//
+// A file that does not contain this value must use standard booleans that cannot be misread.
+// Otherwise givePositive returns an error. For example, suppose that the files use 1 for false and
+// 2 for true. A file whose labels are all 1 is rejected, because 1 would be read as true.
 func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	var theirs []string
 	c.each(label, func(e *nodeFile, p *profile) {

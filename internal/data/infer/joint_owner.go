@@ -10,9 +10,9 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// When a schema is inferred from several files, its owner column is set automatically, because a
-// customer's rows cannot be erased without one. When it is inferred from a single file, the owner
-// column is only suggested.
+// The owner column identifies the customer to whom a row belongs, and is needed to erase that
+// customer's rows. A schema that is inferred from several files gets an owner column automatically.
+// For a single file, an owner column is only suggested.
 
 // markOwner marks the column that the caller named as the owner column. The draft then treats it as
 // personal data, regardless of its name and values.
@@ -48,8 +48,9 @@ func (c *collection) checkOwnerInAll(owner *sharedColumn) error {
 	return nil
 }
 
-// setOwnerAndKey sets the schema's owner column, if any, and then its key. If the owner column was
-// detected automatically and the files cannot be imported with it, it is dropped with a warning.
+// setOwnerAndKey sets the schema's owner column, if any, and then its key column. An automatically
+// detected owner column might prevent the files from being imported. In that case, the schema gets
+// no owner column, and a warning is added.
 func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	owner, err := c.chooseOwner(all, out)
 	if err != nil {
@@ -129,8 +130,8 @@ func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 	d.Owner = ""
 }
 
-// withoutIgnoring returns copies of schema and ignored in which the column and its aliases are no
-// longer ignored.
+// withoutIgnoring stops ignoring a column. It returns copies of the schema and of the list of
+// ignored columns (`ignored`). Neither copy ignores the column under any of its names.
 func (c *collection) withoutIgnoring(
 	schema *schemas.Schema, ignored []Ignored, column *sharedColumn,
 ) (*schemas.Schema, []Ignored) {
@@ -175,8 +176,8 @@ func (c *collection) nodesArePeople(s *schemas.Schema) bool {
 		return true
 	}
 	first := *c.files[0]
-	// The file's columns have not been profiled yet if the file could be read with the caller's
-	// schema straight away.
+	// The file's columns may not have been profiled yet. Profiling is skipped for a file that
+	// already fits the caller's schema.
 	if first.columns == nil {
 		// If profiling fails, the code below classifies the column by its name alone.
 		_ = c.profileFile(&first)

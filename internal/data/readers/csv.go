@@ -10,9 +10,10 @@ import (
 )
 
 // CSV holds the format options that cannot be detected from a data file, and the policy for invalid
-// rows. The zero value detects as much as possible, returns an error for ambiguous values, and
-// tolerates no invalid rows. Separator applies only to CSV files; the other fields apply to every
-// format.
+// rows. Despite the type's name, all fields except Separator apply to every file format.
+//
+// With the zero value, the reader detects as much as possible, rejects ambiguous values, and
+// tolerates no invalid rows.
 type CSV parse.Config
 
 type (
@@ -47,24 +48,23 @@ func ReadCSV(
 	return err
 }
 
-// Read reads a CSV file, and passes every row to the callback `each`, with the number of the line
-// on which the row starts. The callback may keep the row.
+// Read reads a CSV file. It passes every row to the callback `each`, together with the row's first
+// line number. The callback may keep the row. Errors start with "name:line:".
 //
-// The header names the columns, in any order and letter case; lines above it, such as a title, are
-// skipped. Every column of the schema must be present. A column that is neither in the schema nor
-// in its Ignore list is an error unless it is empty. Read supports gzip, UTF-16, GBK, all line
-// endings, byte-order marks and quoting. An empty field is a missing value. Errors start with
-// "name:line:".
+// The header names the columns, in any order and letter case. Lines above the header, such as a
+// title, are skipped. Every column of the schema must be present. Any other column must be empty or
+// be in the schema's Ignore list. An empty field is a missing value. Read supports gzip, UTF-16,
+// GBK, all line endings, byte-order marks and quoting.
 //
-// If the schema sets `Grow`, extra columns and unlabelled rows are skipped, and optional columns
-// may be absent. The returned validate.Skipped lists these cases. For values that are new to the
-// schema, see `Growth`.
+// If Schema.Grow is set, extra columns and unlabelled rows are skipped, and optional columns may be
+// absent. The returned validate.Skipped lists these cases. The CSV.Growth field determines whether
+// values that are new to the schema are accepted.
 //
 // Read also accepts a Parquet file or an Excel workbook, which it detects by content. If r does not
 // support random access, such a file is first copied to a temporary file; see [Room].
 //
-// Memory use does not grow with the file size, with one exception: if the schema derives sequences
-// from earlier rows, all rows are buffered and then delivered in chronological order.
+// Memory use does not grow with the file size, unless the schema derives sequences from earlier
+// rows. In that case, all rows are buffered and then delivered in chronological order.
 func (c CSV) Read(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -98,8 +98,9 @@ func ReadText(
 	return NewParser(CSV{SkipBad: skipBad}).ReadText(r, name, s, each)
 }
 
-// Decompress returns the content of r, decompressing it if its first two bytes identify it as gzip.
-// Reading fails once the output exceeds both 16 MiB and 200 times the compressed bytes read.
+// Decompress returns a reader for the content of r. It decompresses the content if the first two
+// bytes identify it as gzip. Beyond the first 16 MiB of output, reading fails if the compression
+// ratio exceeds 200.
 func Decompress(r io.Reader) (io.Reader, error) {
 	in, err := parse.WithoutGzip(r, false)
 	if err != nil {

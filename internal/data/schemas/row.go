@@ -12,11 +12,16 @@ import (
 // Row is one example: the values of all columns, in the schema's order.
 //
 // Most columns have one value: a number, an id, the index of a category, 0 or 1 for a boolean, or
-// seconds for a time. NaN means that the value is missing. A text or sequence has Length ids,
-// padded with zeros at the end for a text and at the start for a sequence. A key has two values,
-// which hold a hash of its text. An image column packs six pixels into each value. A text column
-// that stores the text itself packs six bytes into each value. In a stored row, the label is never
+// seconds for a time. NaN means that the value is missing. In a stored row, the label is never
 // missing.
+//
+// Other columns have several values:
+//
+//   - A tokenised text has Column.Length ids, padded with zeros at the end.
+//   - A sequence has Column.Length ids, padded with zeros at the start.
+//   - A key column has two values, which hold a hash of the key.
+//   - An image has six pixels packed into each value.
+//   - A text that is stored verbatim has six bytes packed into each value.
 type Row []float64
 
 // ParseNumber parses text with [strconv.ParseFloat] and stores the result in x.
@@ -75,9 +80,9 @@ func (c *Column) check(values []float64, label bool) error {
 	return c.checkValue(values[0], label)
 }
 
-// checkIDs returns an error if an id is invalid or if padding (0) is in the wrong place. If `front`
-// is true, as for a text, the ids must come before the padding. Otherwise, as for a sequence, they
-// must come after it.
+// checkIDs returns an error if an id is invalid or if the padding zeros are in the wrong place.
+// `front` is true for a text, whose padding comes after the ids. It is false for a sequence, whose
+// padding comes before the ids.
 func (c *Column) checkIDs(values []float64, top int, front bool) error {
 	used := 0
 	for _, x := range values {

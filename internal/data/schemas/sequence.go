@@ -12,20 +12,21 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// A sequence holds the ids of earlier events, newest last, padded with leading zeros to its length.
-// A file may contain the sequence as a list of integers, oldest first. If the list is too long, the
-// newest ids are kept.
+// A sequence holds the ids of earlier events, oldest first. It has a fixed length, and is padded
+// with leading zeros. A file may contain the sequence as a list of integers. If the list is too
+// long, the newest ids are kept.
 //
-// A sequence that files do not contain is called a history. It is built ("gathered") from a file of
-// events, in which each row has, for example, a user, an item and a time. Column.By names the user
-// column and Column.Of names the item column. An event's history then lists the items of the same
-// user's earlier events.
+// A history is a sequence that choir builds ("gathers") itself from a file of events. Each row of
+// that file has, for example, a user, an item and a time. Column.By names the user column and
+// Column.Of names the item column. An event's history lists the items of the same user's earlier
+// events:
 //
-// Events are sorted by the schema's time column. Without a time column, or at equal times, they
-// stay in file order. A store rebuilds the histories across all of its files. If the label is
-// boolean, only events whose label is true count, so that a history contains what was bought and
-// not what was merely shown. An event without a user has no history, and an event without an item
-// is not added to any history.
+//   - Events are sorted by the schema's time column. Without a time column, or at equal times, they
+//     stay in file order.
+//   - If the label is boolean, only events with a true label are added to a history. The history
+//     then contains what was bought, not what was merely shown.
+//   - An event without a user has no history. An event without an item is not added to any history.
+//   - A node's store rebuilds the histories across all of its files.
 
 // checkSequences validates each derived column against its source columns, and checks that there is
 // at most one time column.
@@ -74,7 +75,8 @@ func (s *Schema) checkSequence(c *Column) error {
 	return nil
 }
 
-// maxGathered is the maximum number of row values held in memory to build histories (256 MiB).
+// maxGathered is the maximum number of values that are buffered while history columns are built
+// from a file's rows. That many values take 256 MiB.
 const maxGathered = 1 << 25
 
 // Gathering buffers the rows of a file in order to build their histories once the whole file has
@@ -106,9 +108,11 @@ func NewGathering(s *Schema) *Gathering {
 // rows.
 func (s *Schema) Gathers() bool { return NewGathering(s) != nil }
 
-// Gather recomputes the history columns of the rows in place. It is for rows from several files,
-// and treats them as one file in the given order. A row keeps its existing history if that is
-// longer than the recomputed one, which happens if a prediction request supplied the history.
+// Gather recomputes the history columns of the rows in place. The rows may come from several files,
+// and are treated as if they formed one file.
+//
+// A row keeps its existing history if that is longer than the recomputed one. A history that came
+// from a prediction request can be longer, for example.
 func (s *Schema) Gather(rows []Row) {
 	g := NewGathering(s)
 	if g == nil {
@@ -160,9 +164,9 @@ func (g *Gathering) time() int {
 	return -1
 }
 
-// gather fills the row's history (column i) with the item ids from the same user's earlier rows. It
-// then adds the row's own item to that user's history, unless the row's label is false. `histories`
-// maps each user to the items seen so far.
+// gather fills the row's history (column i) with the item ids from the same user's earlier rows.
+// The `histories` map holds these ids for each user. gather then adds the row's own item to the
+// map, unless the row's label is false.
 func (g *Gathering) gather(i int, histories *map[float64][]float64, row Row) {
 	c := &g.schema.Columns[i]
 	by, of := row[g.places[g.schema.column(c.By)]], row[g.places[g.schema.column(c.Of)]]
@@ -216,8 +220,8 @@ func (c *Column) ids(list []any, into []float64) error {
 	return c.newest(ids, into)
 }
 
-// newest validates the ids and copies the last ones, as many as fit, to the slice `into`. If there
-// are too few, it pads the start of the slice with zeros.
+// newest validates the ids and copies them to the slice `into`. If there are too many ids, it keeps
+// the last ones. If there are too few, it pads the start of the slice with zeros.
 func (c *Column) newest(ids, into []float64) error {
 	if len(ids) == 0 {
 		return c.none(into)

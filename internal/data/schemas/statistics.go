@@ -10,13 +10,15 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// StatGrid is the fixed-point scale of statistics: a value is scaled to [0, 1] by its column's
-// range and stored in units of 2^-22. Sums and sums of squares over 2^20 rows then stay below 2^43,
-// and can be added exactly across any number of nodes.
+// StatGrid is the fixed-point scale of column statistics. Each value is first scaled to [0, 1]
+// using its column's range, and then stored in units of 2^-22.
+//
+// For 2^20 rows, the sum and the sum of squares stay below 2^43. Because they are integers, the
+// sums of many nodes can be added exactly.
 const StatGrid = 1 << 22
 
-// StatLen returns the number of integers in the statistics of a node. The columns other than the
-// label come first, in order. The integers for each kind of column are:
+// StatLen returns the number of integers in a node's statistics. The columns other than the label
+// come first, in order. The integers for each kind of column are:
 //
 //   - numeric: the count, the count of values at the minimum, the sum and the sum of squares
 //   - category: one count per category
@@ -25,8 +27,10 @@ const StatGrid = 1 << 22
 //   - id or time: none, because these are not standardised
 //
 // The label comes next. A numeric or boolean label has the integers listed above, and any other
-// label has only a count. Piecewise and binned inputs add the class counts of a category label, and
-// a histogram of each numeric column.
+// label has only a count.
+//
+// The input encodings InputsPiecewise and InputsBins append more integers: the class counts if the
+// label is a category, and a histogram of each numeric column.
 func (s *Schema) StatLen() int { return s.standardLen() + s.classLen() + s.histogramsLen() }
 
 func (s *Schema) standardLen() int {
@@ -285,15 +289,18 @@ func checkNumeric(sums []int64) error {
 }
 
 // resolution is the smallest variance that the fixed-point sums can distinguish from rounding
-// error. Each value and each square has an error of at most 0.5 units. The variance is mean(x²) -
-// mean(x)². Its first term has an error of at most 0.5 units, and its second term of at most
-// 2·mean·0.5 ≤ 1 unit.
+// error.
+//
+// The variance is mean(x²) - mean(x)², with x in [0, 1]. Rounding changes each x and each x² by at
+// most 0.5 fixed-point units. The first term is therefore off by at most 0.5 units, and the second
+// by at most 1 unit. Together that makes 1.5 units.
 const resolution = 1.5 / StatGrid
 
 // numericStatistics computes the mean and standard deviation for standardising a column. A constant
-// column gets a standard deviation of 1, so that it standardises to zero. For other columns, the
-// variance is raised to at least `resolution`, because a smaller variance is rounding noise. This
-// happens if a column's declared range is far too wide.
+// column gets a standard deviation of 1, so that it standardises to zero.
+//
+// If a column's declared range is far too wide, its variance can be smaller than the rounding error
+// (`resolution`). The variance is then raised to `resolution`.
 func numericStatistics(sums []int64) columnStats {
 	n := float64(max(sums[0], 1))
 	above := float64(max(sums[0]-sums[1], 1))
@@ -383,11 +390,17 @@ func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
 	return t, nil
 }
 
-// Features writes the row's features to x, which must have length Schema.Features. Numeric columns
-// are standardised with the federation's statistics, categories are one-hot encoded, booleans are 0
-// or 1, and ids are integer indices into an embedding. A missing number becomes the mean, and a
-// missing category, boolean or id becomes 0. Times are omitted. Schema.WithInputs selects other
-// encodings.
+// Features writes the row's features to x, which must have length Schema.Features. By default,
+// columns are encoded as follows:
+//
+//   - A number is standardised with the federation's statistics. A missing number becomes the mean.
+//   - A category is one-hot encoded.
+//   - A boolean is 0 or 1.
+//   - An id is an integer index into an embedding.
+//   - A missing category, boolean or id becomes 0.
+//   - A time is omitted.
+//
+// Schema.WithInputs selects other encodings.
 func (t *Statistics) Features(row Row, x []float32) { t.RowFeatures([]Row{row}, x) }
 
 // RowFeatures writes the features of all rows to x in row-major order. It processes one column at a
@@ -503,8 +516,10 @@ func (t *Statistics) RowLabels(rows []Row, y []float32) {
 	}
 }
 
-// TargetScale returns the shift and scale that convert a standardised label y back to y·scale +
-// shift. The Value method uses them. For a LongTail label, that method also inverts log(1+x),
+// TargetScale returns the shift and scale that undo a label's standardisation: a standardised label
+// y becomes y·scale + shift.
+//
+// Statistics.Value applies this formula. For a LongTail label, it then also inverts log(1+x),
 // unless the schema uses raw inputs.
 func (t *Statistics) TargetScale() (shift, scale float64) {
 	cs := &t.target

@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// A job that encodes numbers by their quantiles (InputsPiecewise or InputsBins) needs extra
-// statistics, which are appended to the usual sums. If the label is a category, they start with the
-// number of rows in each class. A histogram of each numeric column follows.
+// A job that encodes numbers by their quantiles (InputsPiecewise or InputsBins) appends extra
+// statistics to the usual sums. First comes the number of rows in each class, if the label is a
+// category. A histogram of each numeric column follows.
 
 // classLen returns the number of class counts in the statistics.
 func (s *Schema) classLen() int {
@@ -69,8 +69,8 @@ func (t *Statistics) setClasses(counts []int64) error {
 	return nil
 }
 
-// cutColumns sets the quantile boundaries (Pieces) of each numeric column that is encoded by its
-// quantiles. It gets the boundaries from the callback, which it calls in column order.
+// cutColumns sets the quantile boundaries (Pieces) of each numeric column that needs them. It gets
+// the boundaries by calling `next` once for each such column, in order.
 func (t *Statistics) cutColumns(next func(c *Column, values int64) (*Pieces, error)) error {
 	for i := range t.schema.Columns {
 		c, cs := &t.schema.Columns[i], &t.columns[i]
@@ -159,9 +159,9 @@ func PiecesOf(t *Statistics, i int) *Pieces { return t.columns[i].pieces }
 // c.
 func WidthOf(s *Schema, c *Column) int { return s.width(c) }
 
-// LabelShares returns the fraction of rows in each label class. For a boolean label, the classes
-// are false and true. For a category label, the fractions are known only if the schema uses
-// InputsPiecewise or InputsBins. In all other cases the result is nil.
+// LabelShares returns the fraction of rows in each label class, or nil if the fractions are
+// unknown. They are always known for a boolean label, in the order false, true. For a category
+// label, they are known only if the schema uses InputsPiecewise or InputsBins.
 func (t *Statistics) LabelShares() []float64 { return slices.Clone(t.labelShares) }
 
 // Rows returns the number of rows that the statistics sum over.

@@ -13,29 +13,33 @@ import (
 )
 
 // This file compresses masked updates in jobs that use the adaptive codec. It follows Bonawitz et
-// al. 2019, "Federated Learning with Autotuned Communication-Efficient Secure Aggregation". All
-// nodes apply the same random rotation to their vectors and multiply them by their weights. They
-// round the results stochastically to a common step, and send them modulo a small power of two. One
-// node's values may wrap around, as long as the sum does not. Unlike in the paper, a sum that wraps
-// around is detected, and the round then produces no model.
+// al. 2019, "Federated Learning with Autotuned Communication-Efficient Secure Aggregation".
+//
+// Each node rotates its vector randomly and multiplies it by the node's weight. It then rounds the
+// values stochastically, and sends them modulo a small power of two. All nodes use the same
+// rotation and the same rounding step.
+//
+// One node's values may wrap around, as long as the sum does not. Unlike the paper, choir detects a
+// sum that wraps around. The round then produces no model.
 
 const (
 	// headroomDeviations is the safety margin against overflow in a sum of compressed masked
-	// updates. A coordinate of the sum overflows at this many times its expected standard
-	// deviation.
+	// updates. It is measured in expected standard deviations of the sum's coordinates. A
+	// coordinate that exceeds the margin overflows.
 	//
-	// Even among a million normally distributed coordinates, the largest is only about 5 standard
-	// deviations. The margin therefore lets updates grow about fivefold from one round to the next.
-	// Its cost is a quantisation error of a tenth of a standard deviation.
+	// Among a million normally distributed coordinates, the largest is only about 5 standard
+	// deviations. Updates can therefore grow about fivefold from one round to the next without
+	// overflowing. In exchange, the quantisation error is a tenth of a standard deviation.
 	headroomDeviations = 32
 	// minRotatedLength is the minimum length at which a masked vector is compressed by rotation and
 	// coarse quantisation. Compressing a shorter vector would save little compared with the other
 	// messages of secure aggregation.
 	minRotatedLength = 4096
-	// maxStepRatio limits the rounding error of a compressed sum when nodes drop out. The
-	// quantisation step is chosen for the whole group, so it may be too coarse for the members that
-	// remain. The worst case is that only the members with the lowest weights remain. The step is
-	// therefore limited to maxStepRatio times the step that would suit those members.
+	// maxStepRatio limits the rounding error of a compressed sum when nodes drop out of a group.
+	//
+	// A quantisation step that suits the whole group may be too coarse for the remaining members.
+	// In the worst case, only the members with the lowest weights remain. The group's step may be
+	// at most maxStepRatio times the ideal step for that worst case.
 	maxStepRatio = 8
 )
 
@@ -87,9 +91,9 @@ func (r Round) rotate(u *fedavg.Update) (all [][]float32) {
 // ring chooses how vector i is quantised in a compressed masked update. It returns the quantisation
 // step, in the units of a fedavg.Sum, and the number of bits per coordinate.
 //
-// Rounding errors grow with the square root of the group size, so four times as many nodes need one
-// more bit. More bits are added if the members' weights are very unequal. This keeps the sum
-// accurate even if the members with high weights drop out.
+// Rounding errors grow with the square root of the group size, so one bit is added each time the
+// group size quadruples. More bits are added if the members' weights are very unequal, so that the
+// sum stays accurate even if the members with high weights drop out.
 func (r Round) ring(i int, unit uint64) (step float64, width int) {
 	half := headroomDeviations * intcodec.StepSize(r.Steps[i]) / r.Spacing
 	width = 8 + (bits.Len(uint(len(r.members)-1))+1)/2
@@ -127,8 +131,8 @@ func (r Round) rotatedField(i int, unit uint64) field {
 }
 
 // unrotate decodes a sum of compressed vectors in place. It first undoes the random rotation that
-// was generated from `seed`. It then multiplies each value by `step`, which converts the value back
-// to the job's quantisation grid, and clamps it to ±maxN.
+// was generated from `seed`. It then multiplies each value by `step` to convert it back to the
+// job's quantisation grid. The results are clamped to ±maxN.
 func unrotate(sum []int64, seed uint64, step, maxN float64) {
 	v := make([]float32, len(sum))
 	for k, x := range sum {

@@ -115,7 +115,8 @@ func Text(f *choirv1.Figure) string {
 	return format.Metric(float64(f.Millionths) / 1e6)
 }
 
-// Pair formats two metrics that a message compares, so that unequal values look different.
+// Pair formats two metrics for a message that compares them. It uses enough digits to tell unequal
+// values apart.
 func Pair(a, b *choirv1.Figure) (string, string) {
 	if a == nil || b == nil {
 		return Text(a), Text(b)
@@ -123,8 +124,8 @@ func Pair(a, b *choirv1.Figure) (string, string) {
 	return format.MetricPair(float64(a.Millionths)/1e6, float64(b.Millionths)/1e6)
 }
 
-// Better reports whether metric a is better than b when both are rounded to four decimals. Either
-// may be nil. Use Pair to print the two.
+// Better reports whether metric `a` is better than metric `b`, after rounding both to four
+// decimals. A nil metric is worse than any other. Use Pair to print the two metrics.
 func Better(a, b *choirv1.Figure) bool {
 	if a == nil || b == nil || a.Key != b.Key {
 		return a != nil && b == nil
@@ -138,8 +139,8 @@ const WorseThanMean = "warning: R² is below 0, so always predicting the mean wo
 	"Try training longer, or removing longTail from the label if it is set. In a private job, " +
 	"narrow the label's range"
 
-// Miscalibrated returns a warning for a differentially private model if ratio, the mean prediction
-// divided by the mean label, is far from 1. Otherwise it returns "".
+// Miscalibrated returns a warning if a differentially private model's predictions are too high or
+// too low on average, and "" otherwise. `ratio` is the mean prediction divided by the mean label.
 func Miscalibrated(ratio float64) string {
 	if math.Abs(ratio-1) <= .15 {
 		return ""

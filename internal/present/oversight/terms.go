@@ -18,9 +18,9 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Terms are the settings of a job that an officer approves. An approval signs three things: the
-// digest of the job's [audit.JobTerms], the number of rounds that operators have added, and the end
-// date. The other fields are derived from these.
+// Terms are the settings of a job that an officer approves. The officer signs three things: the
+// digest of the job's [audit.JobTerms], the number of rounds that operators have added, and the
+// approval's end date. The remaining fields of Terms are derived from the signed data.
 type Terms struct {
 	Purpose string `json:"purpose"`
 	// Complete is true if the log records the job's scope: table, columns, label, node selection,
@@ -78,7 +78,7 @@ type Terms struct {
 
 	record   *audit.JobTerms // nil in logs of protocol version 1
 	privacy  mechanism.Privacy
-	approved bool // an officer's latest decision is an approval, which may have expired
+	approved bool // true if the latest decision was an approval, even an expired one
 }
 
 // Jobs maps job names to their terms, as of the last record passed to [Jobs.Read].

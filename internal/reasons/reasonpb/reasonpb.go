@@ -1,6 +1,6 @@
-// Package reasonpb converts reasons to and from their protobuf form. A message stores a reason in
-// two fields: reason holds the sentence, which is all that older versions read, and cause holds the
-// code and its arguments.
+// Package reasonpb converts a reasons.Reason to and from its protobuf form, which consists of two
+// fields. The `reason` field holds the text. The `cause` field holds the reason's code and
+// arguments. Older versions of choir read only the text.
 package reasonpb
 
 import (
@@ -8,13 +8,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Encode returns the values of a message's reason and cause fields. Both are empty if r is nil.
+// Encode converts r to the values of a protobuf message's `reason` and `cause` fields. Both are
+// empty if r is nil.
 func Encode(r *reasons.Reason) (sentence string, cause *choirv1.Reason) {
 	if r == nil {
 		return "", nil
 	}
 	cause = toProto(r)
-	cause.Text = "" // The first result already holds the text, so do not send it twice.
+	cause.Text = "" // The text is returned separately as `sentence`, so do not send it twice.
 	return r.Sentence(), cause
 }
 
@@ -29,7 +30,7 @@ func Decode(sentence string, cause *choirv1.Reason) *reasons.Reason {
 	return r
 }
 
-// Message is a protobuf message with the fields reason and cause.
+// Message is a protobuf message that has the fields `reason` and `cause`.
 type Message interface {
 	GetReason() string
 	GetCause() *choirv1.Reason

@@ -130,10 +130,11 @@ func (f *Fleet) decodeValues(
 	return predictions, nil
 }
 
-// itemsToRequest returns how many recommendations to request for each row. The node has not
-// imported this period's purchases yet, so it may recommend items that a customer has just bought.
-// A request cannot exclude items per row, so the replay removes those items afterwards. It requests
-// extra items so that topK items remain.
+// itemsToRequest returns how many recommendations to request for each row.
+//
+// The node has not imported the latest purchases yet, so it may recommend items that a customer has
+// just bought. A request cannot exclude items per row, so the replay removes them from the
+// response. It requests more than topK items so that topK remain after the removal.
 func itemsToRequest(queries []query) int {
 	const limit = 100 // maximum number of items that a node returns
 	spare := 0
@@ -180,8 +181,8 @@ func (f *Fleet) servedClasses(ctx context.Context, at int) ([]string, error) {
 	return labels, err
 }
 
-// inputs converts queries to request tensors: one for each column except the label, and one for a
-// recommender's history.
+// inputs converts queries to request tensors. There is one tensor for each column except the label.
+// A recommender gets an additional tensor with the customers' past items.
 func (t *table) inputs(queries []query) (all []inference.Tensor) {
 	add := func(name string, value func(query) any) {
 		values := make([]any, len(queries))

@@ -29,8 +29,8 @@ func parseDescription(f *safetensors.File) (*External, error) {
 }
 
 // Import reads a job's initial safetensors file and returns the model's description and parameters.
-// `personal` and `frozen` are glob patterns for tensor names. Error messages name the job's
-// `architecture` setting that is at fault.
+// `personal` and `frozen` are glob patterns for tensor names. An error names the invalid setting in
+// the job's `architecture` section.
 func Import(file []byte, personal, frozen []string) (e *External, params []float32, err error) {
 	f, err := safetensors.Read(file)
 	if err == nil {

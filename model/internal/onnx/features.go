@@ -87,8 +87,8 @@ func (g *Graph) maskUnknownIDs(c *schemas.Column) string {
 	case c.Kind == schemas.Sequence:
 		low = 1
 	case c.Kind == schemas.Text || low == 0:
-		// Return the ids unchanged in two cases. The hashed ids of a text column are always in
-		// range. In a column whose ids start at 0, the id 0 is a real id and cannot mean "missing".
+		// Return the ids unchanged. A text column needs no check, because its hashed ids are always
+		// in range. A column whose ids start at 0 has no id that means "missing".
 		return c.Name
 	}
 	known := g.Binary("And", g.Binary("Greater", c.Name, g.Ints(low-1)),

@@ -101,9 +101,9 @@ const (
 	Scales      = ".scale"
 )
 
-// StoreInMetadata stores a tensor in the ONNX file's metadata. Use it when the graph contains only
-// values that were computed from the tensor, so that an import can still restore the original
-// tensor.
+// StoreInMetadata stores a tensor in the ONNX file's metadata, so that an import can restore it.
+// Use it for a tensor that is not in the graph itself, because the graph holds only values derived
+// from it.
 func (g *Graph) StoreInMetadata(name string, values []float32) {
 	g.metadata = append(g.metadata,
 		property(Description+":"+name, base64.StdEncoding.EncodeToString(raw.Bytes(values))))

@@ -22,10 +22,11 @@ type histogramUnits struct {
 	maxPerRow gradPair
 }
 
-// histogramUnitsOf returns the precision to which an ensemble's histograms round gradients and
-// Hessians. An ensemble made by Coarse normally uses a lower precision. However, it keeps the usual
-// precision if the inputs have only a few possible combinations of values. Many rows are then
-// identical and are rounded in the same direction, so their rounding errors would not average out.
+// histogramUnitsOf returns the precision of the gradients and Hessians in an ensemble's histograms.
+//
+// An ensemble made by Ensemble.Coarse normally uses a lower precision than other ensembles. The
+// exception is data with only a few possible distinct rows. Identical rows are rounded in the same
+// direction, so their rounding errors would not average out.
 func histogramUnitsOf(e *Ensemble) histogramUnits {
 	row := e.Objective.maxMagnitude()
 	if !e.coarse || e.hasFewDistinctRows() {
@@ -53,9 +54,9 @@ func (w *workspace) hashRows(e *Ensemble, b binBlock, y []float32, salt uint64) 
 	}
 }
 
-// dither applies unbiased stochastic rounding, in place, to one row's gradients and Hessians for
-// the split search. Each rounding error is carried over to the next value. Rounding therefore
-// increases the sum of the row's values by less than one quantisation unit.
+// dither rounds one row's gradients and Hessians in place, for the search for tree splits. The
+// rounding is stochastic and unbiased. Each rounding error is carried over to the next value, so
+// the sum of the row's values grows by less than one quantisation unit.
 func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	gMask, hMask := int32(1)<<u.g-1, int32(1)<<u.h-1
 	g, h := int32(hash)&gMask, int32(hash>>32)&hMask
@@ -65,10 +66,11 @@ func (u *histogramUnits) dither(row []gradPair, hash uint64) {
 	}
 }
 
-// mergeFactor returns how many adjacent histogram cells are merged into one at the given tree
-// level, before an update is sent. Deeper levels merge more cells, because each level has twice as
-// many histograms as the previous one, each with half the rows. Only ordered inputs that have more
-// bins than histogram cells are merged.
+// mergeFactor returns how many adjacent histogram cells are merged into one before an update is
+// sent. Deeper tree levels merge more cells, because each level has twice as many histograms as the
+// previous one, each with half the rows.
+//
+// Merging applies only to ordered inputs with so many bins that several bins already share a cell.
 func (e *Ensemble) mergeFactor(level int) int {
 	if !e.coarse {
 		return 1
@@ -81,9 +83,9 @@ const (
 	minBins   = 4 // minimum number of candidate split thresholds after cells are merged
 )
 
-// sentCells returns the number of cells that a node sends for an input's histogram, after adjacent
-// cells have been merged (see mergeFactor). The boundaries of the merged cells are shifted by a
-// random offset, so the result includes one extra cell.
+// sentCells returns the number of histogram cells that a node sends for one input, after adjacent
+// cells have been merged (see mergeFactor). Merging starts at a random offset, which can require
+// one extra cell. The result includes that cell.
 func (e *Ensemble) sentCells(input, level int) int {
 	cells, n := e.cells(input), e.mergeFactor(level)
 	if n == 1 || cells > e.Inputs[input].Bins {

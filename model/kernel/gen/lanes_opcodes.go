@@ -1,8 +1,8 @@
 package main
 
-// laneOpcodes lists the NEON instructions that the body of a laneLoop may use. A key such as
-// "fadd.4s" consists of the mnemonic, the lane arrangement of the result, and the immediate operand
-// if there is one. For fmaxv, the key has the arrangement of the operand instead.
+// laneOpcodes lists the NEON instructions that the body of a laneLoop may use. A map key such as
+// "fadd.4s" consists of the mnemonic, the lane arrangement of the result, and any immediate
+// operand. The key for fmaxv uses the operand's lane arrangement instead of the result's.
 var laneOpcodes = map[string]encoding{
 	"add.2d":      {0x4ee08400, "add v%d.2d, v%d.2d, v%d.2d"},
 	"add.4s":      {0x4ea08400, "add v%d.4s, v%d.4s, v%d.4s"},

@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/platform/shred"
 )
 
-// Forget removes the cached blobs of a job that has ended. It ignores errors, because a failed
-// removal is retried after the node's next poll, which lists all jobs that are still cached.
+// Forget removes the cached blobs of a job that has ended. It ignores errors. If the removal fails,
+// the node's next poll still lists the job as cached, and the removal is then retried.
 func (c *Cache) Forget(job string) { _ = os.RemoveAll(filepath.Join(c.keptDir(), jobDir(job))) }
 
 // DestroyBlob overwrites and removes all copies of a blob, including partial downloads.

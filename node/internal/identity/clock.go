@@ -33,10 +33,12 @@ const (
 // ClocksAgree reports whether two times differ by at most clockTolerance.
 func ClocksAgree(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
 
-// Clock provides the node's time. It follows the machine's clock, with two exceptions. If a
-// majority of the coordinators has reported a different time, it uses their time. If the machine's
-// clock is before a time that is known to have passed, such as when the node's certificate was
-// issued, it counts from that time. The node never sets the machine's clock.
+// Clock provides the node's time. It never sets the machine's clock. It follows the machine's
+// clock, with two exceptions:
+//
+//   - If a majority of the coordinators has reported a different time, Clock uses their time.
+//   - If the machine's clock is provably behind, Clock runs on from the latest time that is known
+//     to have passed. An example is the time when the node's certificate was issued.
 type Clock struct {
 	now func() time.Time // the machine's clock
 	// suspect is true if the clock may be wrong, so that the node should request the time from the
@@ -45,9 +47,10 @@ type Clock struct {
 	file    sealedfile.Mirrored // stores the last time obtained from the coordinators
 
 	mu sync.Mutex // guards the fields below
-	// floor is the latest time that the node knows to have passed. It is the latest of the
-	// program's build time, the issue times of the node's and the coordinators' certificates, and
-	// the last time obtained from the coordinators.
+	// `floor` is a lower bound on the current time. It is the latest of these times:
+	//   - when the program was built
+	//   - when the node's and the coordinators' certificates were issued
+	//   - the last time obtained from the coordinators
 	floor clockReading
 	// synced is the time obtained from the coordinators. It is zero while the node uses the
 	// machine's clock.
@@ -85,8 +88,8 @@ func (c *Clock) persistIn(dir string, box *seal.Box) error {
 	return nil
 }
 
-// RaiseFloor records that the time t is known to have passed. If the machine's clock is earlier
-// than t, Now counts from t instead.
+// RaiseFloor records that the current time is at least t. If the machine's clock shows an earlier
+// time, Clock.Now returns t plus the time elapsed since this call.
 func (c *Clock) RaiseFloor(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

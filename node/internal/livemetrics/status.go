@@ -30,7 +30,8 @@ type Day struct {
 	Release uint64    `json:"release"` // last release served on that day
 	Rows    int64     `json:"rows"`
 	Shared  *float64  `json:"shared,omitempty"`
-	// Personal is the personal model's metric, on the rows that arrived while that model existed.
+	// Personal is the metric of the node's personal model. It covers only the rows that arrived
+	// while a personal model existed.
 	Personal *float64 `json:"personal,omitempty"`
 }
 

@@ -235,11 +235,11 @@ const writeRetryDelay = 5 * time.Second
 // the secret shares that unmask the survivors' sum.
 //
 // The node must record the round on disk before it sends the shares. If that write fails, for
-// example on a full disk, confirm keeps retrying. It does not give up, because some rounds sum
-// values that must not be summed twice. Such a round cannot be repeated, so it needs the shares in
-// order to end.
+// example on a full disk, confirm keeps retrying. It does not give up, because some rounds cannot
+// be repeated: their values must not be summed twice. Such a round can end only once it has the
+// shares.
 //
-// confirm returns nil only if the coordinators then request an extra protocol step (see
+// A nil result means that the coordinators have requested an extra protocol step (see
 // session.probe).
 func (s *session) confirm(ctx context.Context) error {
 	for first := true; ; first = false {
@@ -324,9 +324,9 @@ func StepName(step choirv1.Step) string {
 	return strings.ToLower(strings.TrimPrefix(step.String(), "STEP_"))
 }
 
-// finish cleans up after a session and reports why it ended. It erases the secret shares that were
-// saved for unmasking. If the node is shutting down, it keeps them on disk so that the session can
-// resume after a restart.
+// finish cleans up after a session and reports why it ended. It normally erases the secret shares
+// that were saved for unmasking. If the node is shutting down, the shares stay on disk so that the
+// session can resume after a restart.
 func (s *session) finish(why error, stopped bool) {
 	all := s.all
 	defer all.locked(func() { delete(all.byJob, s.key.Job) })

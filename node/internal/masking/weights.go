@@ -15,7 +15,8 @@ const weightsFile = "weights"
 // maxWeights is the maximum number of public weights that a node stores.
 const maxWeights = 256
 
-// WeightKey identifies the data whose row count a node publishes, coarsely rounded, as its weight.
+// WeightKey identifies the rows that a node's public weight refers to. The weight is the coarsely
+// rounded number of those rows.
 type WeightKey struct {
 	// Table is the table's name. It is empty if an external trainer uses its own data.
 	Table string `json:"table"`
@@ -29,7 +30,8 @@ type publicWeight struct {
 }
 
 // Weigh returns the node's public weight, a coarsely rounded row count, and stores it durably. If
-// atLeast is true, the rows argument is only a lower bound, so the weight never decreases.
+// atLeast is true, `rows` is only a lower bound on the row count. The weight can then increase but
+// not decrease.
 func (r *Records) Weigh(of WeightKey, rows int64, atLeast bool) (int64, error) {
 	r.weightsMu.Lock()
 	defer r.weightsMu.Unlock()
@@ -59,9 +61,11 @@ func (r *Records) Weight(of WeightKey, rows int64) int64 {
 	return nextWeight(r.weights(), of, rows, false)
 }
 
-// weights returns the weights (rounded row counts) that the node has published. It returns nil if
-// their file is damaged, and the node then computes its weights afresh. A weight may therefore drop
-// once, by up to half. Such a drop reveals so little that the node does not need to decline jobs.
+// weights returns the weights (rounded row counts) that the node has published.
+//
+// It returns nil if the weights file is damaged. The node then recomputes its weights, which can
+// lower a weight once, by up to half. That change reveals very little, so the node keeps accepting
+// jobs.
 func (r *Records) weights() (all []publicWeight) {
 	body, err := r.load(filepath.Join(r.dir, weightsFile))
 	if err != nil || json.Unmarshal(body, &all) != nil {
@@ -73,9 +77,9 @@ func (r *Records) weights() (all []publicWeight) {
 // nextWeight returns the weight (a rounded row count) that the node should publish, given the
 // weights that it has published before.
 //
-// For a new schema, it reuses an earlier weight of the same table if that weight is still valid for
-// the row count. Rounding separately for each schema would let coordinators narrow down the row
-// count by submitting jobs with new schemas.
+// For a new schema, it reuses an earlier weight of the same table, provided that the weight still
+// matches the row count. Without this reuse, coordinators could narrow down the row count by
+// submitting jobs with many different schemas.
 func nextWeight(all []publicWeight, of WeightKey, rows int64, atLeast bool) int64 {
 	i := slices.IndexFunc(all, func(p publicWeight) bool { return p.WeightKey == of })
 	if i < 0 {

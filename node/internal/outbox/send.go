@@ -60,8 +60,8 @@ func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 const ackGracePeriod = time.Minute
 
 // settle asks the coordinators for the outcome of a payload that was sent earlier, such as before a
-// restart. It does not resend the payload, because the node does not know whether the round is
-// still running until it receives its next task.
+// restart. It does not resend the payload, because the round may have ended. The node finds that
+// out only when it receives its next task.
 func (o *Outbox) settle(
 	ctx context.Context, h fedavg.Header, payload []byte,
 ) (got *Ack, err error) {

@@ -98,7 +98,7 @@ func (u unavailableError) Error() string {
 	return strings.Join(texts, "; ")
 }
 
-// GRPCStatus returns a status with code Unavailable, which is the code of every wrapped error.
+// GRPCStatus returns a status with the gRPC code Unavailable. All the errors in u have that code.
 func (u unavailableError) GRPCStatus() *status.Status {
 	return status.New(codes.Unavailable, u.Error())
 }

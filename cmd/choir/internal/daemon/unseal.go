@@ -17,18 +17,18 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// UnsealKeys are the configuration keys that determine how a daemon decrypts (unseals) the keys in
-// its directory.
+// UnsealKeys holds the settings that determine how a daemon decrypts (unseals) the cryptographic
+// keys in its directory.
 type UnsealKeys struct {
-	// how the keys in dir are decrypted at startup: file, systemd-credential or passphrase. After a
-	// change, run choir node reseal or choir coordinator reseal; see
-	// docs/how-to/certificates.md#protect-keys-on-disk
+	// how the keys in the data directory (dir) are decrypted at startup: "file",
+	// "systemd-credential" or "passphrase". After a change, run "choir node reseal" or "choir
+	// coordinator reseal"; see docs/how-to/certificates.md#protect-keys-on-disk
 	Unseal string `yaml:"unseal"`
-	// with unseal: passphrase, a file (mode 0600) whose first line is the passphrase; default:
+	// a file (mode 0600) whose first line is the passphrase, if unseal is "passphrase"; default:
 	// prompt on the terminal
 	PassphraseFile string `yaml:"passphrase_file"`
-	// with unseal: systemd-credential, the name of the credential that the unit loads; default:
-	// choir-unseal
+	// the name of the credential that the systemd unit loads, if unseal is "systemd-credential";
+	// default: choir-unseal
 	UnsealCredential string `yaml:"unseal_credential"`
 }
 
@@ -40,7 +40,7 @@ var DefaultUnseal = UnsealKeys{Unseal: string(seal.UnsealFile)}
 // files in deploy/systemd use this name.
 const defaultCredential = "choir-unseal"
 
-// Check returns a setting.Error for the first key that has an invalid value.
+// Check returns a setting.Error for the first setting that has an invalid value.
 func (k UnsealKeys) Check() error {
 	switch mode := seal.UnsealMode(k.Unseal); {
 	case mode != seal.UnsealFile && mode != seal.UnsealCredential && mode != seal.UnsealPassphrase:
@@ -190,7 +190,7 @@ type ResealFlags struct {
 	OldIdentity   string `name:"old-identity" help:"File (mode 0600) with the old age identity, if the keys were encrypted with a systemd credential. Default: the credential named in the configuration." placeholder:"FILE"`
 }
 
-// ResealHelp is the help text of choir node reseal and choir coordinator reseal.
+// ResealHelp is the help text of `choir node reseal` and `choir coordinator reseal`.
 const ResealHelp = `Changes how the directory's data key is encrypted. First set unseal in the configuration to the new
 method; the old method is detected from the directory. Nothing else changes. The daemon can keep
 running, and uses the new method at its next start. The old key files are overwritten, but existing

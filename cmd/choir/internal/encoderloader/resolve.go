@@ -40,12 +40,12 @@ func (f *Files) Add(file []byte) (digest string, dim int, _ error) {
 	return digest, e.Width(), nil
 }
 
-// Resolve loads the encoders that a schema names. It returns their files and a copy of the schema
-// in which digest and dim are set for each encoder.
+// Resolve loads the text encoders that the schema s names. It returns their files and a copy of the
+// schema. The copy records each encoder's digest and vector dimension.
 //
-// Encoder directories are relative to dir, and the copy keeps only their base names. If a column
-// already has a digest, the encoder must match it. If s is nil or has no encoders, Resolve returns
-// s unchanged and reads nothing.
+// Encoder directories are relative to `dir`. The copy of the schema keeps only the base name of
+// each directory. If a column already has a digest, the encoder must match it. If s is nil or has
+// no encoders, Resolve returns s unchanged and reads nothing.
 func Resolve(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, dir string,
 ) (*schemas.Schema, Files, error) {

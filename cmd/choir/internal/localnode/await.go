@@ -8,9 +8,9 @@ import (
 	"choir.example/node"
 )
 
-// AwaitUp waits for choir up to finish starting, if the working directory is inside a choir up
-// directory. This lets a script request predictions right after it has run choir up in the
-// background.
+// AwaitUp waits for `choir up` to finish starting. It does so only when run inside a directory that
+// `choir up` uses. A script can thus start `choir up` in the background and request predictions
+// immediately.
 func (n Flag) AwaitUp(ctx context.Context, t *cli.Terminal) error {
 	folder := upfolder.Nearest()
 	if folder == "" || n.Context != "" || n.Config != "" && n.Node == "" {

@@ -40,9 +40,9 @@ const (
 	// one request.
 	flushInterval = time.Second
 	retryDelay    = 5 * time.Second // pause after a failed upload
-	// These constants limit how long End waits for the final upload. End gives up once a request
-	// has had no response for responseTimeout, but it always waits at least minEndWait. It never
-	// waits longer than maxEndWait in total.
+	// These constants limit how long Run.End waits for the final upload. It gives up once a request
+	// has gone unanswered for responseTimeout, but not before minEndWait has passed. It never waits
+	// longer than maxEndWait in total.
 	responseTimeout = 5 * time.Second
 	minEndWait      = 250 * time.Millisecond
 	maxEndWait      = time.Minute
@@ -219,9 +219,9 @@ func (r *Run) takePending() entries {
 // recordOutcome records the result of uploading e. After a success, it removes the uploaded metrics
 // from the queue.
 //
-// It normally also stops the response timer (r.awaitingSince). If the upload failed and the timer
-// has reached responseTimeout, the timer keeps running. Run.End then does not wait again for the
-// unresponsive server.
+// It also stops the response timer (r.awaitingSince), unless the upload failed after at least
+// responseTimeout. In that case the timer keeps running, so that Run.End does not wait again for
+// the unresponsive server.
 func (r *Run) recordOutcome(e entries, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

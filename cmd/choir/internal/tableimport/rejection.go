@@ -13,9 +13,9 @@ import (
 	"choir.example/node"
 )
 
-// Each table logs the files that it rejects, but a file can also fail before it reaches the table
-// or while it is being sent. The code in this file adds those failures to the table's log, so that
-// a failing nightly import does not go unnoticed.
+// Each table has an import log, in which it records the files that it rejects. An import can also
+// fail before the table has received the whole file. The code below adds such failures to the
+// import log, so that a failing nightly import does not go unnoticed.
 
 // recordRejection records a rejected file in the import log of the target table, if that table can
 // be determined. It ignores errors, because the command reports the error that caused the

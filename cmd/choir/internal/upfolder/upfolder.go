@@ -1,5 +1,5 @@
-// Package upfolder defines the layout of the directory in which choir up keeps a federation. It
-// also locks that directory and finds it from the working directory ([Find]), so that commands
+// Package upfolder defines the layout of the directory in which `choir up` keeps a federation. It
+// also locks that directory. [Find] locates it from the working directory, so that commands run
 // inside it need no flags.
 package upfolder
 
@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Folder is the path of a choir up directory.
+// Folder is the path of a directory in which `choir up` keeps a federation.
 type Folder string
 
 // Context returns the path of the context directory, which holds the operator's credential.
@@ -33,8 +33,9 @@ func (f Folder) Path(names ...string) string {
 	return filepath.Join(append([]string{string(f)}, names...)...)
 }
 
-// Started reports whether choir up has ever run in the directory. Until then, the directory is only
-// the output of choir try, and its job may be intended for another federation.
+// Started reports whether `choir up` has ever run in the directory. If it has not, the directory
+// only holds the output of `choir try`, and the job file there may be intended for another
+// federation.
 func (f Folder) Started() bool {
 	return exists(f.Path(shopsfile.Name)) && exists(f.CoordinatorConfig())
 }
@@ -44,10 +45,12 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Find returns the working directory or its nearest ancestor in which choir up has run, or "" if
-// there is none. It rejects a directory that belongs to another user, because the files there could
-// point to any server or program. It also rejects a copied directory, whose files still point to
-// the original's servers.
+// Find searches the working directory and its ancestors for the nearest directory in which `choir
+// up` has run. It returns "" if there is none.
+//
+// It rejects a directory that belongs to another user, because the files there could point to any
+// server or program. It also rejects a copied directory, whose files still point to the original's
+// servers.
 func Find() (Folder, error) {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -47,8 +47,8 @@ func (p *Probe) LearnDateOrder(text string) { p.fields.times.learn(text) }
 // DateOrder returns the order of day and month, or "" if it is still unknown.
 func (p *Probe) DateOrder() string { return p.fields.times.order }
 
-// YearFirst rewrites a date that ends with the year so that it starts with the year, if the order
-// of day and month is known.
+// YearFirst moves the year from the end of a date to its start. It does so only if the order of day
+// and month is known.
 func (p *Probe) YearFirst(text string) string { return p.fields.times.yearFirst(text) }
 
 // IsAmbiguous reports whether err, returned by Read for text, could be resolved by setting a date

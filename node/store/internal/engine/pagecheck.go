@@ -10,11 +10,11 @@ import (
 	"os"
 )
 
-// checkPages validates the page structure of a bbolt file before bbolt opens it. bbolt maps the
-// file into memory without validation, so a flipped bit in a page header or in the free list can
-// crash the process, cause an infinite loop or let the next import overwrite rows. checkPages
-// parses the file itself and checks every bound. It does not check values, which are authenticated
-// when they are decrypted.
+// checkPages validates the page structure of a bbolt file before bbolt opens it. It does not check
+// the stored values, which are authenticated when they are decrypted.
+//
+// The check is needed because bbolt trusts the file. A flipped bit in a page header or in the free
+// list could crash the process, cause an infinite loop or let the next import overwrite rows.
 func checkPages(path string) error {
 	return checkPagesBy(path, func(f io.ReaderAt) io.ReaderAt { return f })
 }
@@ -71,8 +71,8 @@ type pageChecker struct {
 	// one flipped bit in that page must be reported. Otherwise bbolt would fall back to the older
 	// meta page and silently lose the last transaction.
 	metaDamage error
-	// tolerance is the number of flipped bits that are allowed in the page id stored in a page's
-	// header.
+	// Each page stores its own id in its header. `tolerance` is the number of bits in which the
+	// stored id may differ from the expected id.
 	tolerance int
 }
 
@@ -191,8 +191,8 @@ func (c *pageChecker) tree(id uint64, low []byte, last *[]byte) error {
 	return nil
 }
 
-// leaf checks the elements of the leaf page p. The page is either a page of the file, or part of a
-// small (inline) bucket that bbolt stores inside a value of the parent bucket.
+// leaf checks the elements of the leaf page p. The page may belong to an inline bucket, which is a
+// small bucket that bbolt stores inside its parent.
 func (c *pageChecker) leaf(p, low []byte, last *[]byte) error {
 	for i := range count(p) {
 		key, err := keyOf(p, i, 4)
@@ -220,8 +220,8 @@ func (c *pageChecker) leaf(p, low []byte, last *[]byte) error {
 	return nil
 }
 
-// nested checks a bucket that is nested in another bucket. The argument is the value under which
-// the parent stores the nested bucket.
+// nested checks a bucket that is nested in another bucket. `value` holds the bytes that the parent
+// bucket stores for it.
 func (c *pageChecker) nested(value []byte) error {
 	if len(value) < 16 {
 		return damagef("a bucket is truncated")

@@ -72,7 +72,7 @@ func byImport(blocks []*Block, imports []*ImportRecord) []*Block {
 func comparePlace(b *Block, place uint64) int { return cmp.Compare(b.Place, place) }
 func compareName(v *value, name string) int   { return strings.Compare(v.name, name) }
 
-// Block returns the block with the given Block.Place, or nil if there is none.
+// Block returns the block with the given sequence number (`place`), or nil if there is none.
 func (st *State) Block(place uint64) *Block {
 	if i, found := slices.BinarySearchFunc(st.Blocks, place, comparePlace); found {
 		return st.Blocks[i]

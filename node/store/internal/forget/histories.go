@@ -8,19 +8,22 @@ import (
 )
 
 // Histories removes traces of deleted rows from other rows. A history column lists ids from earlier
-// rows, so an id from a deleted row can survive there. The table stores these lists exactly as they
-// arrived in a file or prediction request. They can safely be cleared, because readers rebuild them
-// from the remaining rows.
+// rows, and the table stores that list as it arrived in a file or prediction request. An id from a
+// deleted row can therefore survive in a history column.
+//
+// Clearing a history column is safe, because it is rebuilt from the remaining rows when the table
+// is read.
 type Histories struct{ columns []history }
 
-// history is a sequence column that lists ids from earlier rows of the same group.
+// history is a sequence column that lists ids from related earlier rows, such as the same
+// customer's earlier purchases.
 type history struct {
 	placed
-	// by is the index within a row of the column that groups the rows (Column.By). Rows with the
-	// same value in that column contribute to the same history.
+	// `by` is the row offset of the grouping column (Column.By), such as a customer id. Rows with
+	// the same value in that column contribute to the same history.
 	by int
-	// noted holds the groups from which a row was removed. A group is identified by its value in
-	// the grouping column (Column.By).
+	// `noted` holds the values that the removed rows had in the grouping column (Column.By), such
+	// as their customer ids.
 	noted map[float64]bool
 }
 
@@ -43,8 +46,8 @@ func SharesHistories(s *schemas.Schema) bool {
 		func(c schemas.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
 }
 
-// Note records that the given row is being removed. Histories.Blank will then clear the histories
-// that may contain an id from this row.
+// Note records that the given row is being removed. Later calls of Histories.Blank then clear any
+// history column that may contain an id from this row.
 func (h *Histories) Note(row schemas.Row) {
 	for _, c := range h.columns {
 		if !math.IsNaN(row[c.by]) {
@@ -60,8 +63,8 @@ func (h *Histories) Empty(row schemas.Row) {
 	}
 }
 
-// Blank clears each history column of the row that may contain an id from a removed row. It reports
-// whether it changed the row. First call Histories.Note for every removed row.
+// Blank clears the row's history columns if they may contain an id from a removed row. It reports
+// whether it changed the row. Before calling Blank, call Histories.Note for every removed row.
 func (h *Histories) Blank(row schemas.Row) (changed bool) {
 	for _, c := range h.columns {
 		if row[c.to-1] != 0 && c.noted[row[c.by]] {

@@ -40,9 +40,10 @@ func (im *Importer) SetDialect(ctx context.Context, to dialects.Dialect) error {
 
 // formatOptions combines a source's format options with those that the table has saved.
 //
-// It also decides whether the file may set the table's time zone. This is allowed only if the table
-// is empty, because stored rows already contain hours of the day in the existing zone. If the node
-// serves a release (`served` is true), the user must also have specified a zone other than UTC.
+// It also decides whether the file may set the table's time zone. The table must be empty, because
+// the hours of the day in stored rows were computed in the existing zone. If the node serves a
+// release (`served` is true), there is a second condition: the user must have specified a zone
+// other than UTC.
 func (im *Importer) formatOptions(src *Source, served bool) (readers.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
@@ -117,10 +118,12 @@ func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	})
 }
 
-// useArrowZones makes an empty table read Parquet timestamps in the time zone that each file
-// specifies, if the new schema has no time zone. The hour of day is then in local time, as it is in
-// prediction requests. The choice is saved in the table's format options (ArrowZones). Call
-// useArrowZones before the schema is replaced.
+// useArrowZones makes an empty table read Parquet timestamps in each file's own time zone, by
+// setting the format option ArrowZones. Hours of the day are then in local time, as they are in
+// prediction requests.
+//
+// It does nothing if the new schema (`next`) has a time zone. Call it before the schema is
+// replaced.
 func useArrowZones(tx *table.Tx, next *schemas.Schema) error {
 	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.Base()) {
 		return nil

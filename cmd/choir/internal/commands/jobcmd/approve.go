@@ -87,9 +87,9 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"approved job %s", c.Name)
 }
 
-// limits returns the limits of an officer's approval. There are two: the date on which the approval
-// expires, and the number of extra rounds (added by operators) that it covers. The result has no
-// limits if the coordinators' protocol version does not support them.
+// limits returns the two limits of an officer's approval: its expiry date, and how many
+// operator-added rounds it covers. If the coordinators' protocol version does not support limits,
+// the result is the zero value.
 func (c *approveCommand) limits(
 	terms *oversight.Terms, protocolVersion uint32, now time.Time,
 ) (audit.Limits, error) {

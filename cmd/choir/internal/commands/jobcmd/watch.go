@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// WatchCommand implements `choir job watch`. choir model push also uses it to follow the job that
-// it submits.
+// WatchCommand implements `choir job watch`. The `choir model push` command also uses it, to follow
+// the job that it submits.
 type WatchCommand struct {
 	client.ContextFlag
 	cli.OutputFlag
@@ -190,9 +190,9 @@ func (w *watcher) print(v jobView) error {
 	return nil
 }
 
-// clippedShareThreshold is a fraction of the coordinates in a round's updates. choir job watch
-// warns if quantisation clips at least this fraction. Even so little clipping harms the model,
-// because it affects the largest coordinates.
+// clippedShareThreshold determines when `choir job watch` warns about clipping. It warns if
+// quantisation clips at least this fraction of the coordinates in a round's updates. Even this
+// small fraction harms the model, because the clipped coordinates are the largest ones.
 const clippedShareThreshold = .001
 
 // quantisationWarning returns a warning if quantisation degraded the round's updates, and ""

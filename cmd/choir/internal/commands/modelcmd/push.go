@@ -168,10 +168,10 @@ func (c *pushCommand) sendEncoders(
 	}, t.Err)
 }
 
-// printParityNote warns that the nodes' predictions may differ slightly from those of the original,
-// imported model. The --answers flag checks only the float32 variant against the original's
-// predictions, but nodes serve the int8 variant by default. The note is printed only if --answers
-// was used and an int8 variant is published.
+// printParityNote warns that the nodes' predictions may differ slightly from those of the model
+// before it was imported. The --answers flag verifies only the float32 variant, but nodes serve the
+// int8 variant by default. The note is printed only if --answers was used and an int8 variant is
+// published.
 func (c *pushCommand) printParityNote(w io.Writer, r *choirv1.Release) {
 	for _, v := range r.Variants {
 		if c.Answers != "" && v.Published && v.Name == model.VariantInt8 {
@@ -182,8 +182,9 @@ func (c *pushCommand) printParityNote(w io.Writer, r *choirv1.Release) {
 	}
 }
 
-// requiredMasks returns the secure aggregation settings that the policy requires for evaluation on
-// nodes. It returns the zero value with --validation, because nodes then evaluate nothing.
+// requiredMasks returns the secure aggregation settings that the privacy policy requires when nodes
+// evaluate the model. If --validation is given, nodes do not evaluate the model, and the result is
+// the zero value.
 func (c *pushCommand) requiredMasks(
 	ctx context.Context, t *cli.Terminal, f *client.Federation,
 ) (none mechanism.Masks, err error) {
@@ -206,8 +207,8 @@ func (c *pushCommand) requiredMasks(
 	return mechanism.Masks{On: true, HideAmong: int(p.HideAmong), Colluders: int(p.Colluders)}, nil
 }
 
-// pushJob submits the job that evaluates and releases a pushed model. The name of a deleted job
-// cannot be reused, so repeating a push whose job was deleted adds a numeric suffix to the name.
+// pushJob submits the job that evaluates and releases a pushed model. If a deleted job had the same
+// name, pushJob adds a numeric suffix, because such a name cannot be reused.
 func pushJob(
 	ctx context.Context, f *client.Federation, req *choirv1.SubmitJobRequest, file []byte,
 ) (*choirv1.SubmitJobReply, error) {

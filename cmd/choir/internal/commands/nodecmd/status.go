@@ -195,8 +195,8 @@ func printMasks(out io.Writer, s *node.Status) {
 	printShares(out, s.Sent)
 }
 
-// printShares warns about jobs in which secure aggregation hides little of this node's update.
-// These are the jobs in which the node's last update could make up most of the masked sum.
+// printShares prints a warning for each job in which this node's last update could make up most of
+// a masked sum. Secure aggregation hides little of such an update.
 func printShares(out io.Writer, sent []node.Sent) {
 	last := map[string]float64{}
 	for _, x := range sent {

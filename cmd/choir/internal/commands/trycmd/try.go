@@ -144,9 +144,8 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 	return shops, nil
 }
 
-// printShopNames explains how the rows of a single file are assigned to shops by the --nodes-by
-// column. If each shop corresponds to one value of that column, it also lists the shops whose name
-// differs from their value.
+// printShopNames explains how the --nodes-by column divides a single file's rows among the shops.
+// If there is one shop per column value, it also lists each shop that is not named after its value.
 func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	if len(shops[0].Rows.Values) > 1 {
 		fmt.Fprintf(t.Err, "note: the values of column %s are grouped into %d nodes; see %s\n",
