@@ -84,7 +84,7 @@ type Status struct {
 	// Unserved lists the releases that the node was offered but does not serve, with the reasons.
 	// It excludes those in TooLarge.
 	Unserved []string `json:"unserved,omitempty"`
-	// OnlyModels lists the only models that the node is allowed to use (Config.Models).
+	// OnlyModels lists the only models that the node may serve (Config.Models).
 	OnlyModels []string `json:"only_models,omitempty"`
 	Spent      *Spent   `json:"spent,omitempty"` // privacy budget spent in private jobs
 	// Trainer describes what the external trainer can access. It is empty if the node has no
