@@ -28,9 +28,9 @@ const (
 	nodePageBytes = 3 << 20
 )
 
-// nodeStatuses returns the status of the named nodes, including which release of each given model
-// they use. A node may report to any coordinator, so the reports from all coordinators are merged.
-// The CLI, the console and the metrics all show this data.
+// nodeStatuses returns the status of the named nodes. Each status includes the release that the
+// node uses for each of the given models. A node may report to any coordinator, so the reports from
+// all coordinators are merged. The CLI, the console and the metrics all show this data.
 func (c *Coordinator) nodeStatuses(
 	ctx context.Context, s *state.State, names, models []string,
 ) []*choirv1.NodeStatus {
@@ -123,8 +123,8 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 }
 
 // setBlocked marks a node as unable to install a release. It stores the reason both as text
-// (u.Reason) and in structured form (u.Cause). It sets u.Cause even if the node sent only text,
-// because clients cannot parse the current wording of that text with reasons.Decode.
+// (u.Reason) and in structured form (u.Cause). u.Cause is set even if the node sent only text.
+// Clients need it, because reasons.Decode recognises only the wording of older versions.
 func setBlocked(u *choirv1.Uptake, why *reasons.Reason) {
 	u.State, u.Reason = rollout.Blocked, why.String()
 	_, u.Cause = reasonpb.Encode(why)

@@ -85,15 +85,15 @@ var errRetired = fmt.Errorf("the certificate was signed by a retired root key: %
 	seal.ErrRevoked)
 
 // admitHandshake decides whether to accept a TLS connection. It accepts every caller that
-// Coordinator.admit accepts, and also the following:
+// Coordinator.admit accepts. It also accepts these callers:
 //
-//   - An unknown coordinator with a certificate from the root key, unless a known coordinator is
-//     the leader. The caller may have joined and become leader while this coordinator was offline.
-//     This coordinator then needs the connection to catch up. The caller can use only Raft and
-//     gossip, because every RPC is checked separately.
-//   - A removed coordinator, as long as it is still in the Raft configuration.
-//   - A node or officer whose membership cannot be checked because the log is still being replayed.
-//     The RPC can then return an error that explains the problem.
+//   - An unknown coordinator whose certificate was signed by the root key, if no known coordinator
+//     is the leader. The caller may have joined and become leader while this coordinator was
+//     offline, in which case this coordinator needs the connection to catch up. Every RPC is
+//     checked separately, so the caller can use only Raft and gossip.
+//   - A removed coordinator that is still in the Raft configuration.
+//   - A node or officer whose membership cannot be checked yet, because the log is still being
+//     replayed. Accepting the connection lets the caller's RPC return an error that explains this.
 func (c *Coordinator) admitHandshake(id seal.Identity) error {
 	if c.mayBeUnapplied(id) && status.Code(c.admitReplayed(context.Background(), id)) == codes.Unavailable {
 		return nil
@@ -146,7 +146,8 @@ type removedKeys struct {
 	removed map[string]bool   // set of removed public keys
 }
 
-// has reports whether the audit log in s records the removal of the coordinator with this key.
+// has reports whether the coordinator with this public key has been removed, according to the audit
+// log in s.
 func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -179,8 +180,8 @@ func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	return f.removed[string(key)]
 }
 
-// add records a coordinator's public key. It also deletes the key from the set of removed keys, in
-// case the coordinator has joined again with the same key.
+// add records a coordinator's public key. A removed coordinator may join again with the same key,
+// so add also deletes the key from f.removed.
 func (f *removedKeys) add(v audit.Coordinator) {
 	if key, err := keyOf(v.Chain); err == nil {
 		f.known[v.Name] = string(key)
@@ -235,10 +236,10 @@ func (c *Coordinator) watchMembership(ctx context.Context) error {
 			c.wire.Recheck(func(id seal.Identity) error {
 				err := c.admit(id)
 				if id.Role == seal.RoleCoordinator || errors.Is(err, errRetired) {
-					// Keep this connection open for now, and check it again after removalGrace. A
-					// removed coordinator should still receive the log entry that removes it. An
-					// operator whose certificate became invalid by retiring the root key should
-					// still receive the response to that call.
+					// Keep this connection open for now, and check it again after removalGrace.
+					// This gives a removed coordinator time to receive the log entry that removes
+					// it. It also lets an operator who has just retired the root key receive the
+					// response, even though the operator's certificate is no longer valid.
 					return nil
 				}
 				return err

@@ -121,7 +121,7 @@ func (n *Network) outputSquaredError(a, b, x []float32) (sum float64) {
 // tables have one scale for each row. All other tensors stay float32.
 type Int8Tensor = flat.Int8Tensor
 
-// Quantise rounds a network's finite weights to int8.
+// Quantise rounds a network's weights to int8. The weights must be finite.
 func Quantise(n *Network, params []float32) ([]Int8Tensor, error) {
 	return n.compiled.Quantise(params)
 }

@@ -72,9 +72,9 @@ func (n *Node) damageToReleases() *refusal.Error {
 }
 
 // damageToTrust returns an error if a damaged or lost file prevents the node from acting on the
-// audit record r. For erasure and recall orders, it checks only the list of trusted coordinators,
-// because a node must obey a recall even if it has lost its log heads. For other records, it calls
-// damageToReleases.
+// audit record r. For an erasure or recall order, only the file that lists the trusted coordinators
+// matters. A node must obey a recall even if it has lost other files, such as its saved log heads.
+// For any other record, the result is that of damageToReleases.
 func (n *Node) damageToTrust(r audit.Record) *refusal.Error {
 	if _, isOrder := r.(*audit.Order); isOrder {
 		return n.id.LostTrust()

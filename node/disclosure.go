@@ -12,9 +12,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// disclosures describes to the node owner which status information and metrics the node sends to
-// the coordinators in each poll. It returns one line per item. The sent argument lists the updates
-// that the node has sent in rounds.
+// disclosures returns lines that tell the node owner what the node sends to the coordinators in
+// each poll. Each line describes one status item or metric. `sent` lists the updates that the node
+// has sent in rounds.
 func (n *Node) disclosures(sent []Sent) (lines []string) {
 	c := n.condition()
 	switch {
@@ -39,9 +39,10 @@ func (n *Node) disclosures(sent []Sent) (lines []string) {
 }
 
 // explainWithheld explains to the node owner why the node sends no metrics to the coordinators. If
-// the node has protected rows, the text says why they are protected. It avoids the phrase "its rows
-// are protected", which the coordinators receive. The owner could take that phrase to mean that all
-// updates use secure aggregation or noise.
+// the node has protected rows, the text says why they are protected.
+//
+// The coordinators are told only "its rows are protected". The owner gets a different text, because
+// that phrase could suggest that all of the node's updates use secure aggregation or noise.
 func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	switch rules := n.trainer.Policy; {
 	case rules.Protects() || rules.Masks().On:
@@ -58,8 +59,8 @@ func (n *Node) explainWithheld(c *choirv1.Condition) string {
 func roundDisclosure(sent []Sent) string {
 	latest := map[string]Sent{}
 	for _, s := range sent {
-		// Consider only updates, not responses to queries. This line is shown only for a node that
-		// sends no metrics, and such a node declines all queries.
+		// Consider only updates, not responses to queries. The result of this function is shown
+		// only if the node sends no metrics, and such a node declines all queries.
 		if s.Question == "" {
 			latest[s.Job] = s
 		}

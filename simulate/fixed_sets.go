@@ -11,12 +11,14 @@ import (
 	"choir.example/privacy/secagg"
 )
 
-// A masked job divides its nodes into fixed sets. It uses a node's evaluation only if all members
-// of the node's set have sent theirs. An experiment forms these sets once, at its start. A real job
-// gets the same sets if all nodes participate in its statistics round.
+// A masked job divides its nodes into fixed sets. It uses a node's evaluation only if every member
+// of the node's set has sent an evaluation. An experiment forms the sets once, when it starts. A
+// real job would form the same sets, provided that all nodes participate in the job's statistics
+// round.
 
-// formSets divides all nodes into fixed sets, whose masked evaluations are always summed together.
-// The argument maps each node's name to whether the node has validation examples.
+// formSets divides all nodes into fixed sets. The masked evaluations of a set's members are always
+// summed together. The map `validates` tells, for each node name, whether the node has validation
+// examples.
 func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string, _ error) {
 	var nodes []*secagg.Announcement
 	for name, has := range validates {
@@ -41,10 +43,10 @@ func (c *secureAggregator) formSets(validates map[string]bool) (sets [][]string,
 
 func (plainAggregator) formSets(map[string]bool) ([][]string, error) { return nil, nil }
 
-// withholdPartialSets simulates how secure aggregation treats evaluations. If any member of a fixed
-// set has no evaluation, it clears the evaluations of all members of that set. It returns the
-// summed loss of each complete set. Its second result is true if no set is complete. If the list of
-// sets is nil, it changes nothing.
+// withholdPartialSets simulates how secure aggregation treats evaluations. A fixed set of nodes is
+// complete if every member has an evaluation. The function clears the evaluations of all incomplete
+// sets, and returns the summed loss of each complete set. The result `blind` is true if no set is
+// complete. If `sets` is nil, nothing is cleared.
 func withholdPartialSets(
 	sets [][]string, nodes []participant, each []model.Evaluation,
 ) (losses map[string]stopping.SetLoss, blind bool) {
@@ -89,7 +91,8 @@ func sampleSets(sets [][]string, seed uint64, there []string, n int) []string {
 	return append(cohort, fedavg.Cohort(seed, free, n-len(cohort))...)
 }
 
-// fixedSets returns the fixed sets that evaluate the experiment's rounds, or nil if there are none.
+// fixedSets returns the fixed sets of nodes whose masked evaluations are summed together, or nil if
+// the experiment has none.
 func (t *trial) fixedSets() [][]string {
 	if t.validator == nil {
 		return nil
@@ -97,9 +100,9 @@ func (t *trial) fixedSets() [][]string {
 	return t.validator.fixed
 }
 
-// groupsAreSets reports whether a round uses the nodes' fixed sets as its secure aggregation
-// groups. This is the case in a masked round without differential privacy, if the nodes send counts
-// rather than changes to the model's parameters.
+// groupsAreSets reports whether a round uses the fixed sets of nodes as its secure aggregation
+// groups. This requires a masked round without differential privacy. The round's updates must also
+// be counts, rather than changes to the model's parameters.
 func (t *trial) groupsAreSets(round int) bool {
 	return t.masks().On && !t.exp.Privacy.Protects() &&
 		updatecodec.Training(t.algorithm, uint64(round)).Tally != nil

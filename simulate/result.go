@@ -34,9 +34,9 @@ type Result struct {
 	Figures map[string]float64 `json:"figures,omitempty"`
 	Decides string             `json:"-"` // name of the primary metric, which the quality gates check
 
-	// Metrics holds a trainer's custom metrics, as means weighted by example count. It contains the
-	// metrics of the last evaluation and, under the names train.NAME, the training metrics of the
-	// last round.
+	// Metrics holds a trainer's custom metrics, as means weighted by example count. Evaluation
+	// metrics come from the last evaluation. Training metrics come from the last round, and their
+	// names have the prefix "train.".
 	Metrics map[string]float64 `json:"metrics,omitempty"`
 
 	Privacy *PrivacySpent `json:"privacy,omitempty"` // nil unless the experiment is private
@@ -111,8 +111,8 @@ type Measurement struct {
 // Spent is the cost of a run in virtual time and simulated network traffic.
 type Spent struct {
 	VirtualSeconds float64 `json:"virtual_seconds"`
-	BytesUp        int64   `json:"bytes_up"`   // updates sent by nodes
-	BytesDown      int64   `json:"bytes_down"` // models sent to nodes
+	BytesUp        int64   `json:"bytes_up"`   // total size of the updates sent by nodes
+	BytesDown      int64   `json:"bytes_down"` // total size of the models sent to nodes
 }
 
 // SkippedRound describes a round that produced no model. The previous model remains in use.

@@ -25,8 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// maxBatch is the maximum number of updates that coordinators commit together. In an experiment,
-// all updates arrive at about the same time.
+// maxBatch is the maximum number of updates that an experiment's coordinators commit together.
 const maxBatch = 64
 
 // runSystem runs the experiment on real coordinators and nodes, with tokens, certificates,
@@ -195,9 +194,9 @@ func (s *systemRun) records(ctx context.Context) ([]audit.Record, error) {
 	return bundle.Decoded()
 }
 
-// countUpdates computes the expected number of updates in each round of a run with the System
-// fidelity. It rejects experiments with skipped rounds, because a real federation produces a model
-// in every round.
+// countUpdates computes the expected number of updates in each round. It applies only to
+// experiments that run real coordinators and nodes. It returns an error if a round would be
+// skipped, because a real federation cannot skip rounds.
 func (t *trial) countUpdates() error {
 	if t.result.Fidelity != System {
 		return nil
@@ -220,8 +219,8 @@ func (t *trial) countUpdates() error {
 // deadlines are long enough to have no effect.
 func (t *trial) job() (*choirv1.JobSpec, error) {
 	settings := t.settings()
-	// Clear the setting that controls how rows become features, because an experiment's nodes
-	// receive features that are already computed.
+	// Clear the input encoding, which controls how rows are converted to features. An experiment's
+	// nodes do not need it, because they receive precomputed features.
 	settings.Inputs = ""
 	// A wide-and-deep network derives its layers from the schema's columns. This job has no schema,
 	// so pass the resolved layers instead.
@@ -256,13 +255,12 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 	}, nil
 }
 
-// customAlgorithm returns nil if a job specification can describe the experiment's algorithm.
-// Otherwise, it returns a builder that supplies the algorithm directly to the nodes and
-// coordinators.
+// customAlgorithm returns a builder that supplies the experiment's algorithm directly to the nodes
+// and coordinators. It returns nil if a job specification can describe the algorithm instead.
 //
-// A specification cannot describe a custom strategy, a custom robust rule, or public inputs for the
-// coordinators. Nor can it describe an initialisation from the label's base rate, because
-// coordinators cannot compute that rate from an experiment's examples.
+// A specification cannot describe a custom strategy, a custom robust aggregation rule, or public
+// inputs for the coordinators. Nor can it describe a model that is initialised from the label's
+// base rate, because coordinators cannot compute that rate from an experiment's examples.
 func (t *trial) customAlgorithm() func(*choirv1.JobSpec) (*fedavg.Algorithm, error) {
 	a := *t.algorithm
 	if t.exp.Init == model.InitBaseRate {
@@ -290,8 +288,8 @@ func (t *trial) serverUpdate() func(context.Context, fedavg.Work) (*fedavg.Updat
 	}
 }
 
-// systemRun is the state of an experiment run that uses real coordinators and nodes (fidelity:
-// system).
+// systemRun is the state of an experiment run that uses real coordinators and nodes. The setting
+// `fidelity: system` selects such a run.
 type systemRun struct {
 	trial    *trial
 	dir      *runDir

@@ -71,8 +71,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err := t.permitRounds(t.Jobs[c.Spec.Name], c.Spec); err != nil {
 		return err
 	}
-	// Commands from older versions of choir have no privacy costs (c.Prices). Those versions
-	// recorded no date for a submission, so replaying their commands must not record one either.
+	// Older versions of choir did not record the date of a submission, so replaying their commands
+	// must not record it either. Their commands can be recognised because they have no privacy
+	// costs (c.Prices).
 	if c.Prices != nil {
 		t.recordDate(c.TimeMs)
 	}
@@ -93,8 +94,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	return nil
 }
 
-// startingModel returns the model that a job starts from, taken from a release or supplied by an
-// operator, and the model's statistics. Both are zero if the job trains from scratch.
+// startingModel returns the digests of a job's starting model and of that model's column
+// statistics. The model comes from a release or from an operator. Both digests are zero if the job
+// trains from scratch.
 func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
 	spec := c.Spec
 	if spec.Start == nil && len(spec.StartModel)+len(spec.StartStatistics) == 0 {

@@ -47,7 +47,8 @@ func (r *Report) render(d detailLevel) ([]byte, error) {
 
 func joinNames(all []string) string { return strings.Join(all, ", ") }
 
-// spending lists a round's invited nodes, grouped by the epsilon that they have spent.
+// spending lists a round's invited nodes, with one line for each amount of privacy budget (epsilon)
+// spent.
 func (d detailLevel) spending(r *Round) (lines []string) {
 	nodes := map[float64][]string{}
 	for _, node := range r.Invited {

@@ -24,9 +24,9 @@ func (d *Description) SetsCompression() bool {
 	return d.Compression != fedavg.Compression{Histograms: d.Compression.Histograms}
 }
 
-// SetExactHistograms sets compression.histograms to "exact" if the model consists of trees and the
-// setting is empty. Call it on settings that were read from a job specification, because
-// specifications omit this setting when it is "exact".
+// SetExactHistograms sets an empty compression.histograms setting to "exact" for a tree model. A
+// job specification omits this setting when it is "exact", so call this function after reading
+// settings from a specification.
 func SetExactHistograms(s *fedavg.Settings) {
 	if s.Architecture.Name == model.TreesName {
 		s.Compression.Histograms = cmp.Or(s.Compression.Histograms, family.ExactHistograms)
@@ -34,19 +34,20 @@ func SetExactHistograms(s *fedavg.Settings) {
 }
 
 // IsPrivateAndMasked reports whether a job uses both differential privacy and secure aggregation.
-// Such a job does not use adaptive quantisation (the adaptive codec) by default, because a round's
-// sum can then overflow. The round would produce no model, but would still spend privacy budget.
+// By default, such a job does not use adaptive quantisation (the adaptive codec), which can make a
+// round's sum overflow. A round that overflows produces no model, but still spends privacy budget.
 func IsPrivateAndMasked(s *fedavg.Settings) bool {
 	return s.Privacy.Protects() && mechanism.MasksOf(s.Privacy).On
 }
 
 // defaultsToCodec reports whether the job should use adaptive quantisation (the adaptive codec) by
-// default. d.Rounds must already be set. If `had` is true, an earlier version of the job used the
-// codec, and the job keeps it even if it saves no network traffic.
+// default. d.Rounds must already be set. The `had` argument is true if an earlier version of the
+// job used the codec. The job then keeps the codec, even if this saves no network traffic.
 func (d *Description) defaultsToCodec(had bool) bool {
-	// The codec saves no traffic in a masked job with only one round. Uploads are not smaller,
-	// because the first masked updates of a run are always sent at full precision. Downloads are
-	// not smaller either, because a count-based model is always downloaded in full.
+	// The adaptive codec saves no traffic in a masked job with only one round. It cannot shrink the
+	// uploads, because a run's first masked updates are always sent at full precision. It cannot
+	// shrink the downloads either, because a model that consists of counts is always downloaded in
+	// full.
 	single := d.Rounds == 1 && (d.Every == 0 || d.FamilyPart().Rounds == 1)
 	saves := d.Rounds > 0 && !(single && mechanism.MasksOf(d.Privacy).On)
 	return (saves || had) && !IsPrivateAndMasked(&d.Settings)

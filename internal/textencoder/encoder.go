@@ -73,9 +73,9 @@ const (
 // white-space settings (tokens.Spaces).
 const maxVersion = 2
 
-// minVersion returns the oldest file format version that can describe the encoder. It returns 2 if
-// the encoder uses settings that were added in version 2, because older versions of choir would
-// misread such a file. It returns 1 for all other encoders, so that the digests of their files do
+// minVersion returns the oldest file format version that can describe the encoder. If the encoder
+// uses settings that were added in version 2, the result is 2, so that older versions of choir do
+// not misread the file. All other encoders keep version 1, so that the digests of their files do
 // not change.
 func (d *encoderConfig) minVersion() int {
 	if d.Tokeniser.Spaces != (tokens.Spaces{}) {
@@ -161,9 +161,9 @@ func (e *Encoder) Width() int { return e.Dim }
 // MaxTokens returns the maximum number of tokens per text. Longer texts are truncated.
 func (e *Encoder) MaxTokens() int { return e.Tokens }
 
-// MemoryBytes returns the maximum memory, in bytes, that one call of Encode uses in addition to the
-// file. The encoder keeps this memory for reuse, so after n concurrent calls it may hold n times
-// this amount.
+// MemoryBytes returns the maximum working memory, in bytes, for one call of Encode. This excludes
+// the encoder file itself. The encoder keeps its working memory for reuse, so after n concurrent
+// calls it may hold n times this amount.
 func (e *Encoder) MemoryBytes() int64 {
 	return scratchBytes(&e.encoderConfig, max(e.Tokens, chunkTokens)) + tokeniserBytes
 }

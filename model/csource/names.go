@@ -14,9 +14,9 @@ import (
 // maxNameLen is the length in bytes to which names are truncated in identifiers and comments.
 const maxNameLen = 48
 
-// identifier converts a name to a C identifier. It joins the given prefix and the ASCII words of
-// the name with underscores, in lower case. The prefix prevents clashes with keywords and with
-// macros from headers.
+// identifier converts a name to a lower-case C identifier. The identifier consists of a prefix
+// (`first`) and the name's ASCII words, separated by underscores. The prefix prevents clashes with
+// C keywords and macros.
 func identifier(first, name string) string {
 	words := strings.FieldsFunc(name[:min(len(name), maxNameLen)],
 		func(r rune) bool { return !isAlphanumeric(r) })

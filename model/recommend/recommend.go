@@ -41,9 +41,9 @@ type Queries struct {
 	Seen [][]int32 // the items that each user has already
 }
 
-// Windows builds an example for predicting each item in the histories from the items that precede
-// it. The length argument is the number of preceding items in an example. If the users argument is
-// true, each input item is paired with its user.
+// Windows builds one example for each item in the users' histories. The example predicts that item
+// from the preceding items, and `length` is the number of those items. If `users` is true, each
+// input item is paired with its user.
 func Windows(h *datasets.Histories, length int, users bool) *Examples {
 	e := &Examples{Train: h.Windows(length)}
 	e.Validation.Set, e.Validation.Seen = h.Queries(length, false)

@@ -62,8 +62,8 @@ func score(
 	return values, nil
 }
 
-// fromSums computes a task's metrics by calling Measure and deriving them from the resulting
-// Evaluation. It implements Score for tasks whose metrics are exact when computed in this way.
+// fromSums calls Task.Measure and derives the task's metrics from the totals that it returns. A
+// task can use fromSums to implement Score if those totals determine its metrics exactly.
 func fromSums(t Task, outputs, y []float32) ([]Value, error) {
 	if len(y) == 0 {
 		return nil, model.ErrEmpty

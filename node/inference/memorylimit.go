@@ -53,7 +53,7 @@ func (r memoryLimiter) acquire(bytes int64) (done func()) {
 
 const (
 	// smallBody is the size in bytes below which a request body is read without reserving memory.
-	// This keeps a slow upload of a large body from blocking small requests.
+	// Small requests therefore do not have to wait while a large, slow upload holds the memory.
 	smallBody = 16 << 10
 	// bodyCopies estimates memory use as a multiple of the body size. It covers the buffer, which
 	// grows by doubling, and the strings and numbers decoded from it.

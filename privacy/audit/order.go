@@ -167,8 +167,8 @@ type Members struct {
 	NodeKey func(name string) []byte // returns nil if the node never enrolled
 }
 
-// Check verifies that the order has the expected number (next) and was signed by a current member
-// of the federation.
+// Check verifies that a current member of the federation signed the order, and that the order's
+// sequence number equals `next`.
 func (r *Order) Check(m Members, next uint64) error {
 	id, err := r.Verify(seal.LineageFrom(m.Root))
 	switch {

@@ -88,7 +88,7 @@ func (r Roster) Resigned(name string, signature []byte) bool {
 // read the token.
 func (r Roster) PinIn(t *seal.Token) { copy(t.Secret[tokenPinBytes:], r.pin(t)) }
 
-// PinnedIn reports whether PinIn bound the token to this roster.
+// PinnedIn reports whether a join token is bound to this roster (see Roster.PinIn).
 func (r Roster) PinnedIn(t *seal.Token) bool {
 	return len(t.Secret) == 2*tokenPinBytes && bytes.Equal(t.Secret[tokenPinBytes:], r.pin(t))
 }
@@ -99,8 +99,9 @@ func (r Roster) pin(t *seal.Token) []byte {
 }
 
 // members encodes the roster like Roster.Message, but keeps only the first certificate of each
-// coordinator's chain. The rest of a chain are cross-certificates from earlier roots. They are
-// dropped because the roster in the record of a restore (Restored) has none.
+// coordinator's chain. The later certificates are cross-certificates from earlier roots. They are
+// dropped so that the result also matches the roster in a Restored audit record, which has no
+// cross-certificates.
 func (r Roster) members() []byte {
 	r.Coordinators = slices.Clone(r.Coordinators)
 	for i, c := range r.Coordinators {

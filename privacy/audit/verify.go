@@ -20,16 +20,16 @@ type Report struct {
 	// Self is true if every check passed, but the caller gave no fingerprint of a trusted root
 	// certificate. The bundle is then only known to be self-consistent.
 	Self bool
-	// Newer is true if the log contains a record that this version of choir cannot read, such as
-	// one written by a later version. That record and all later ones were not checked, so they
-	// could also be forged.
+	// Newer is true if the log contains a record that this version of choir cannot read. A later
+	// version may have written the record, but it could also be forged. Neither that record nor any
+	// later one was checked.
 	Newer   bool
 	Cluster string
 	Records int
 	Rounds  int // number of closed rounds
-	// AsOf is the log's last date. The certificates of the coordinators that signed the log head
-	// were validated as of this date. The date comes from those coordinators and is not verified
-	// independently.
+	// AsOf is the last date recorded in the log. The certificates of the coordinators that signed
+	// the log head were checked for validity on this date. Those same coordinators supplied the
+	// date, and it is not verified independently.
 	AsOf     time.Time
 	Checks   []Check
 	Roots    []RootReport // the federation's roots, oldest first, according to the records
@@ -38,8 +38,8 @@ type Report struct {
 	// nodes that have not been charged by any private job. It is empty if a record of the log is
 	// invalid.
 	Spending []Spending
-	// Delta is the delta at which the epsilons in Spending are computed. It is the delta of the
-	// federation's cap on epsilon, or 1e-5 if there is no cap.
+	// Delta is the differential privacy parameter δ for the epsilons in Spending. If the federation
+	// limits epsilon, Delta is the δ of that limit. Otherwise it is 1e-5.
 	Delta float64
 }
 
@@ -50,8 +50,8 @@ type Check struct {
 	Detail string
 }
 
-// add appends the result of a check. If err is not nil, the check failed, and the error's text is
-// reported instead of the detail argument.
+// add appends the result of a check to the report. If err is not nil, the check failed, and the
+// error's text replaces `detail`.
 func (r *Report) add(name string, err error, detail string) {
 	if err != nil {
 		detail = err.Error()
@@ -70,10 +70,15 @@ func printable(s string) string {
 	}, s)
 }
 
-// Verify checks an audit bundle offline. It checks the certificates against the root, the root
-// against the fingerprint, the Merkle tree against the signed head, the signatures of a majority of
-// the coordinators, and every record against the rules of the log. It runs all checks even if one
-// fails, unless the file is not a bundle.
+// Verify checks an audit bundle offline. It checks that:
+//
+//   - the root certificate matches the fingerprint;
+//   - the other certificates are signed by the root;
+//   - the Merkle tree matches the signed log head;
+//   - a majority of the coordinators signed the head;
+//   - every record follows the rules of the log.
+//
+// Verify runs all checks even if one fails, unless the file is not a bundle.
 //
 // Only the fingerprint is trusted. Without a fingerprint, Verify can show only that the bundle is
 // self-consistent, and Report.OK is false. The fingerprint may be that of the initial root or of
@@ -81,11 +86,15 @@ func printable(s string) string {
 // the last root.
 //
 // A coordinator's certificate must have been valid at the time of the record that introduces it.
-// The signers' certificates must also be valid at the log's last date, so a bundle can still be
-// verified after they expire. The signers choose that date, so anyone who obtains the keys of a
-// majority, even expired keys, can sign a different history. Only a head that was saved elsewhere
-// rules this out; see Since. The argument now does not affect the result. It is used only to point
-// out a last date that is in the future.
+// The certificates that signed the head must also be valid at the log's last date. They need not be
+// valid today, so old bundles can still be verified.
+//
+// The signers themselves choose the log's last date. Anyone who obtains the keys of a majority of
+// the coordinators can therefore sign a different history, even if those keys have expired. Such a
+// forgery can be detected only with a log head that was saved elsewhere; see the function Since.
+//
+// The `now` argument does not affect the result. It is used only to point out that the log's last
+// date is in the future.
 func Verify(file []byte, fingerprint string, now time.Time) Report {
 	var r Report
 	b, err := DecodeBundle(file)
@@ -120,8 +129,9 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 	return r
 }
 
-// VerifyFile is like Verify but reads the bundle from a file. It detects a damaged file, or one
-// that is not a bundle, without loading it into memory. It returns an error only if reading fails.
+// VerifyFile is like Verify but reads the bundle from a file. If the file is damaged or is not a
+// bundle, VerifyFile reports this without loading the file into memory. It returns an error only if
+// reading fails.
 func VerifyFile(file io.ReadSeeker, fingerprint string, now time.Time) (Report, error) {
 	var r Report
 	err := verifyChecksum(file)
@@ -140,8 +150,8 @@ func VerifyFile(file io.ReadSeeker, fingerprint string, now time.Time) (Report, 
 }
 
 // root checks that the fingerprint belongs to one of the federation's root certificates, and adds
-// the result to the report. It adds a warning if that root was retired. Someone who stole the
-// retired root's key could forge a bundle that passes the same checks.
+// the result to the report. It warns if that root was retired, because someone who stole the
+// retired key could forge a bundle that passes verification.
 func (r *Report) root(b *Bundle, h *history, fingerprint string) {
 	founding := seal.Fingerprint(b.Root)
 	roots := h.roots
@@ -210,8 +220,9 @@ func (r *Report) signatures(b *Bundle, h *history) {
 		fmt.Sprintf("%d of %d coordinators signed the log head", len(b.Head.Signatures), len(h.voters)))
 }
 
-// checkSignatures checks that a majority of the current coordinators signed the head. The bundle
-// must contain exactly the signers' certificate chains, as recorded in the log.
+// checkSignatures checks that a majority of the current coordinators signed the log head. The
+// bundle must contain one certificate chain per signer, and each chain must match the one recorded
+// in the log.
 func checkSignatures(b *Bundle, h *history) error {
 	g, sigs := h.genesis, b.Head.Signatures
 	if !bytes.Equal(g.Root, b.Root) || g.Cluster != b.Head.Cluster {

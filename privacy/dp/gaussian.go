@@ -9,14 +9,16 @@ import (
 // MaxDeviation is the largest standard deviation that AddGaussian accepts.
 const MaxDeviation int64 = 1 << 31
 
-// AddGaussian adds independent noise to each element of v. The probability of the integer x is
-// exactly proportional to exp(-x²/(2 deviation²)), and the tails are not truncated. This is the
-// discrete Gaussian of Canonne, Kamath and Steinke (2020), but the sampling algorithm differs from
-// theirs; see the type cover.
+// AddGaussian adds independent integer noise to each element of v. The probability of the noise
+// value x is exactly proportional to exp(-x²/(2 deviation²)), and the tails are not truncated. This
+// is the discrete Gaussian of Canonne, Kamath and Steinke (2020). The sampling algorithm differs
+// from theirs, and is described at the `cover` type.
 //
-// The samples do not depend on v. The time to draw a sample depends on its value, so do not let an
-// adversary time individual samples. deviation must be between 1 and MaxDeviation. Otherwise
-// AddGaussian panics, rather than add noise that differs from what was accounted for.
+// The noise does not depend on v. However, the time needed to draw a sample depends on the sample's
+// value, so do not let an adversary time individual samples.
+//
+// AddGaussian panics unless `deviation` is between 1 and MaxDeviation. Using a different deviation
+// instead would invalidate the privacy accounting.
 func (s *Source) AddGaussian(v []int64, deviation int64) {
 	if deviation < 1 || deviation > MaxDeviation {
 		panic(fmt.Sprintf("dp: deviation is %d; expected 1 to 2^31", deviation))
@@ -36,10 +38,10 @@ func (s *Source) AddGaussian(v []int64, deviation int64) {
 const (
 	cellBits = 15
 	cells    = 1 << cellBits
-	// The sampler divides the Gaussian's tail into blocks of 2^blockBits columns (see the type
-	// cover). One block is wider than one standard deviation.
+	// The sampler divides the Gaussian's tail into blocks, each as wide as 2^blockBits columns of
+	// cells (see the `cover` type). A block is wider than one standard deviation.
 	blockBits = 7
-	tailStart = 6 // distance from the mean to the tail, in standard deviations
+	tailStart = 6 // distance from the mean to the start of the tail, in standard deviations
 )
 
 // A cover is a set of disjoint cells of equal area. Together, the cells contain the whole region
@@ -62,8 +64,8 @@ type cover struct {
 	curve     gaussianCurve
 	widthBits int    // each column of cells is 2^widthBits integers wide
 	columns   uint64 // number of columns in which the cells are stacked
-	// `levels` is the number of stacked cells needed to reach the height of the curve's peak. It is
-	// less than the total number of cells.
+	// `levels` is the height of the Gaussian curve's peak, measured in cells. It is less than the
+	// total number of cells.
 	levels uint64
 	inner  uint64 // number of cells that lie wholly under the curve
 	// for each cell except the tail cell, the index of the column that contains it
@@ -83,9 +85,9 @@ func newCover(curve gaussianCurve) *cover {
 		low[i], _ = curve.bounds((i+1)<<c.widthBits - 1)
 		area += high[i]
 	}
-	// The total number of cells is fixed. Choose the smallest cell height at which they still cover
-	// the curve. Reserve one cell for the tail, and one per column because column heights are
-	// rounded up to whole cells.
+	// Choose the smallest cell height at which the fixed number of cells still covers the curve.
+	// One cell is reserved for the tail. One more cell is reserved for each column, because column
+	// heights are rounded up to whole cells.
 	c.levels = (cells - c.columns - 1) << heightBits / area
 	for i := range c.columns {
 		for range low[i] * c.levels >> heightBits {
@@ -103,8 +105,8 @@ func newCover(curve gaussianCurve) *cover {
 }
 
 // try makes one attempt to draw Gaussian noise by rejection sampling. It uses a random 64-bit word
-// to pick a point in the cover. The lowest bits select a cell, and the next bits select the
-// horizontal position in that cell. The highest bit gives the sign of the noise.
+// to pick a point in one of c's cells. The lowest bits select the cell, and the next bits select
+// the horizontal position in it. The highest bit gives the sign of the noise.
 func (c *cover) try(s *Source) (noise int64, ok bool) {
 	w := s.word()
 	cell, tail := w%cells, c.inner+uint64(len(c.level))

@@ -12,11 +12,11 @@ import (
 type Section struct {
 	Length int
 	Bits   int // width of each value, from 1 to 64
-	// Signed is true if the values are in two's complement. Unsigned values are also passed as
-	// int64, so 64-bit values must be cast.
+	// Signed is true if the values are signed (two's complement). Values are always passed as
+	// int64, so the caller must cast unsigned 64-bit values.
 	Signed bool
-	// Modular is true if only the sum has to fit in the section's bit width (Bits). A node's own
-	// values may then be larger, and are sent modulo 2^Bits.
+	// Modular allows a node's own values to exceed the section's bit width (Bits). They are then
+	// sent modulo 2^Bits. The sum over all nodes must still fit in that width.
 	Modular bool
 }
 

@@ -30,8 +30,8 @@ type coordinatorSetup struct {
 	done   chan error // receives the result of Run
 }
 
-// certificateLifetime returns the validity period of coordinators' and people's certificates. The
-// period is short for a resumable experiment, because its keys are saved to disk.
+// certificateLifetime returns how long the certificates of coordinators and users are valid. A
+// resumable experiment uses a short lifetime, because it saves its keys to disk.
 func (f *Federation) certificateLifetime() time.Duration {
 	if f.cfg.Deployed || f.cfg.Lasting == "" {
 		return coordinator.CertificateLife

@@ -12,8 +12,8 @@ import (
 // semaphore.
 type throttledConn struct {
 	net.Conn
-	// cpuSlots is the semaphore that all handshakes share. It is set to nil after the handshake,
-	// which turns throttling off.
+	// cpuSlots is the semaphore that all handshakes share. This field is set to nil after the
+	// connection's handshake, which turns throttling off.
 	cpuSlots chan struct{}
 	holds    bool
 }

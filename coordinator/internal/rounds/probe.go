@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// The unmasked sum of a group is checked, and the check fails if a member computed its masks
-// incorrectly. To find that member, the group's survivors perform an extra step, the probe: each of
-// them masks a vector of zeros, and the leader checks the results. In the replicated state, the
-// round remains in the unmask step.
+// If a group member computes its masks incorrectly, the group's unmasked sum fails validation. An
+// extra step, called the probe, finds that member. Each survivor of the group masks a vector of
+// zeros, and the leader checks the results. The replicated state does not record this step, and
+// still shows the round in the unmask step.
 
 const (
 	stepProbe = choirv1.Step_STEP_PROBE
@@ -68,9 +68,8 @@ func (u *maskedSetup) readProbe(
 	return nodeMessage{message: msg, probe: true}, nil
 }
 
-// probe finds the nodes that caused a group's unmasked sum to be invalid. It waits for a test mask
-// from each survivor of such a group, and records an incident for each node whose mask is
-// incorrect.
+// probe handles groups whose unmasked sum was invalid. It waits for a test mask from each survivor
+// of these groups. It then records an incident for each node whose test mask is incorrect.
 func (m maskedAggregation) probe(ctx context.Context) error {
 	r := m.current()
 	q := stepRequest{step: stepProbe, timeout: probeWait,

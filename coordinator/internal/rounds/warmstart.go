@@ -156,19 +156,19 @@ func (rs *Rounds) startFrom(
 	return nil
 }
 
-// requireProtocolFor raises the protocol version that a job requires if older nodes could not read
-// the job's starting statistics. That is the case for version 3 of the statistics format, which
-// stores custom values for imputing missing data. The job's specification does not show the format
-// version, so it is read from the encoded statistics.
+// requireProtocolFor raises a job's required protocol version if older nodes could not read the
+// job's starting statistics. Older nodes cannot read version 3 of the statistics format, which
+// stores custom values for imputing missing data. The format version is read from the encoded
+// statistics, because the job's specification does not include it.
 func requireProtocolFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
 		spec.Protocol = max(spec.Protocol, protocol.ImputationValues.Version())
 	}
 }
 
-// checkImported returns an error if the starting model cannot be converted to choir's built-in
-// layers. The check applies only if the job has an external model and requests release variants,
-// which need this conversion.
+// checkImported applies to jobs that train an external model and request release variants. Building
+// the variants requires converting the model to choir's built-in layers. checkImported returns an
+// error if the job's starting model cannot be converted.
 func (p *ParsedJob) checkImported(first *model.Model) error {
 	if !p.spec.Imported {
 		return nil

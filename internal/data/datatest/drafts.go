@@ -29,8 +29,8 @@ func DraftOf(t *testing.T, text string, how readers.CSV) *infer.Draft {
 	return d
 }
 
-// DraftFor infers a schema from text with the given options, and then reads text with the inferred
-// schema and format options. The test fails unless every labelled row is valid.
+// DraftFor infers a schema from the text, using the given options. It then reads the text with the
+// inferred schema and format. The test fails unless every labelled row is valid.
 func DraftFor(t *testing.T, text string, want infer.DraftOptions) *infer.Draft {
 	t.Helper()
 	d, err := infer.FromFile(readers.Format(""), strings.NewReader(text), "shop.csv",

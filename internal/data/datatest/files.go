@@ -86,9 +86,8 @@ func Workbook(t testing.TB, method uint16, rows, shared, styles string) []byte {
 // TillHeader is the CSV header for the rows that TillRows returns.
 const TillHeader = "who,qty,amount,paid\n"
 
-// TillRows returns n random sales rows as CSV. It also returns a format string for a final row with
-// their totals, like the summary line of a sales report. The format has two %s verbs, for the first
-// and the last cell.
+// TillRows returns n random sales rows as CSV. It also returns a summary row with their totals, as
+// in a sales report. The summary row is a format string, in which the first and last cells are %s.
 func TillRows(seed uint64, n int) (rows, total string) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var text strings.Builder

@@ -12,8 +12,9 @@ import (
 var importStatement = regexp.MustCompile(
 	`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+(\S+)[ \t]+)?import[ \t]*(\([^)]*\)|[^\n;]+)`)
 
-// comment matches a Python comment. It also matches from a # inside a string to the end of the
-// line. That is harmless, because such a line rarely continues with an import statement.
+// The `comment` pattern matches a Python comment. It also treats a # inside a string as the start
+// of a comment. This mistake is harmless, because an import statement rarely follows on the same
+// line.
 var comment = regexp.MustCompile(`#.*`)
 
 // addImports adds the modules imported by the Python file at path, which is under root.

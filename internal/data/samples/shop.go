@@ -138,8 +138,8 @@ func (s *Shop) draw(rng *rand.Rand) session {
 	return v
 }
 
-// pick returns a random index i with probability shares[i]. If the shares add up to less than 1, it
-// returns len(shares) with the remaining probability.
+// pick returns a random index, choosing i with probability shares[i]. If the probabilities add up
+// to less than 1, the remainder is the probability of returning len(shares).
 func pick(rng *rand.Rand, shares ...float64) int {
 	x := rng.Float64()
 	for i, share := range shares {

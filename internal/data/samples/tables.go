@@ -115,8 +115,8 @@ func unpackTable(path string) ([]byte, error) {
 	return unpack(packed)
 }
 
-// WriteCSV writes rows of the table in their published form, including the texts that a Row stores
-// only as hashes.
+// WriteCSV writes the given rows as they appear in the table's original CSV files. The output
+// includes the full texts, although a Row stores only their hashes.
 func (t *Table) WriteCSV(w io.Writer, rows []schemas.Row) error {
 	cw := csv.NewWriter(w)
 	if err := cw.Write(t.header); err != nil {

@@ -23,8 +23,8 @@ func WithoutGrowth(s *Schema) *Schema {
 }
 
 // files holds the import settings that are removed when a job's schema is derived from a table's
-// schema. Keeping them here lets the job's schema still read the table's data files. They are not
-// serialised.
+// schema. The job's schema keeps these settings in memory so that it can still read the table's
+// data files. They are not serialised.
 type files struct {
 	grow    bool
 	aliases map[string][]string // keyed by column name

@@ -9,11 +9,12 @@ import (
 	"choir.example/internal/reasons"
 )
 
-// A wrong unit changes values by a factor of 60, 100 or 1,000. Seasons, sales and inflation change
-// them by a factor of two or three from week to week. These thresholds separate the two cases. They
-// are measured in steps of the logarithmic histogram, where two steps are a factor of 2.
+// These thresholds distinguish a wrong unit from normal variation. A wrong unit changes values by a
+// factor of 60, 100 or 1,000. Seasons, sales and inflation change values by a factor of two or
+// three from week to week. The thresholds are measured in histogram bins (steps), and two bins
+// correspond to a factor of 2.
 const (
-	jumpSteps  = 10 // a factor of 32: the smallest change that counts as a jump
+	jumpSteps  = 10 // a factor of 32: the smallest change of scale that counts as a jump
 	driftSteps = 3  // a factor of 3: changes of scale up to this size count as normal variation
 )
 
@@ -74,11 +75,12 @@ func (s *histogram) compare(past, other *histogram) *Warning {
 			earlierRows).withRows(cmp.Or(outliers.n, s.n))
 	case file.n >= minDistinct && len(file.values) == 1 && len(typical.values) > 1:
 		// Do not warn if all rows in the file have the same value, such as the day's rainfall. Such
-		// a column has few independent earlier values to compare with, even if it has many rows.
+		// a column gets only one new value per file, so its history is too small for a comparison.
 	case past.n >= minHistory && math.Abs(steps) >= jumpSteps &&
 		(s.first > past.top()+driftSteps || s.top() < past.first-driftSteps):
-		// The numbers are far outside the earlier range. However, there are so few that they could
-		// all come from one large sales order, so use the warning level `Possible`.
+		// The new numbers are far outside the column's earlier range. However, there are so few of
+		// them that they could all come from one large sale, so the warning level is only
+		// `Possible`.
 		return jumpWarning(Possible, file.line, allNumbers, steps, earlierRows).withRows(s.n)
 	}
 	return nil
@@ -106,9 +108,9 @@ func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 		earlierRows).withRows(s.n)
 }
 
-// tailDistance returns the mean distance between the outliers in s and the column's earlier numbers
-// (past), in histogram bins. It considers outliers on one side only. That is the low side if the
-// last number in s is below the earlier median, and otherwise the high side.
+// tailDistance returns the mean distance, in histogram bins, from the column's earlier numbers
+// (`past`) to the outliers in s. If the last number in s is below the earlier median, it considers
+// only the low outliers. Otherwise it considers only the high outliers.
 func (s *histogram) tailDistance(past *histogram) float64 {
 	typical := past.all()
 	sign := signOf(stepOf(s.last) - typical.median)
@@ -120,8 +122,8 @@ func (s *histogram) tailDistance(past *histogram) float64 {
 }
 
 // isCounter reports whether a column is a counter, such as a serial number. A counter grows over
-// time, so a change in its scale is normal. The new numbers (s) must be monotonic, and must either
-// start again from the beginning or continue from the earlier numbers (past).
+// time, so a change in its scale is normal. The new numbers (s) must be monotonic. They must either
+// continue from the column's earlier numbers (`past`), or restart at the counter's beginning.
 func (s *histogram) isCounter(past *histogram, file, typical summary) bool {
 	if !s.isMonotonic() || 5*min(past.rises, past.falls) > past.rises+past.falls {
 		return false
@@ -152,9 +154,9 @@ func (s *histogram) partialJump(outliers, typical summary) *Warning {
 			float64(s.sum-h.sum)/float64(s.n-h.n)-typical.mean, earlierRows).withRows(outliers.n)
 	}
 	level := Likely
-	// Lower the warning's level if there are few large outliers and most of them have decimals.
-	// Amounts in cents or grams would be integers, so these outliers are more likely the prices of
-	// an expensive new product.
+	// Lower the warning's level if the outliers are few, are larger than usual, and mostly have
+	// decimals. Such outliers are probably the prices of an expensive new product. Amounts in a
+	// wrong unit, such as cents or grams, would be integers.
 	if 5*outliers.n < s.n && outliers.mean > typical.mean && 2*outliers.whole < outliers.n {
 		level = Possible
 	}
@@ -209,9 +211,11 @@ func (s *histogram) findTwoScales() *Warning {
 }
 
 // findBimodal splits the numbers into a low and a high group, and warns if the groups are far
-// apart. It chooses the split that minimises the variance within the groups (Otsu, 1979). Even a
-// distribution with a single peak can give groups that are 3.5 standard deviations apart, or
-// somewhat more in a small sample. A warning therefore requires a larger distance.
+// apart. It chooses the split that minimises the variance within the groups (Otsu, 1979).
+//
+// Splitting a distribution with a single peak can already give groups that are 3.5 standard
+// deviations apart, or somewhat more in a small sample. The groups must be further apart than that
+// to cause a warning.
 func (s *histogram) findBimodal(minNumbers int) *Warning {
 	var low, high summary
 	narrowest := math.Inf(1)

@@ -36,8 +36,8 @@ type Job struct {
 	Query *query.Plan
 
 	steps []int32 // the round's quantisation steps for compressed updates; set by WithSteps
-	// compared is the number of release variants whose predictions are compared. It is 0 unless the
-	// job enables the `gate_answers` setting.
+	// `compared` is the number of release variants whose predictions are compared. It is 0 unless
+	// the job enables the `gate_answers` setting.
 	compared int
 }
 
@@ -118,10 +118,9 @@ func (j Job) WithReview(models int, served bool) Job {
 	return j
 }
 
-// Distances describes the part of an evaluation update that measures how much the variants of a
-// release differ in their predictions. The candidates argument is the number of models that the
-// round evaluates, including all variants. The result is empty unless the job compares the
-// predictions of at least two variants.
+// Distances returns the layout of the values in an evaluation update that compare the predictions
+// of a release's variants. `candidates` is the number of models that the round evaluates, including
+// all variants. The layout is empty unless the job compares at least two variants.
 func (j Job) Distances(candidates int) gate.Layout {
 	if j.compared < 2 {
 		return gate.Layout{}
@@ -131,8 +130,8 @@ func (j Job) Distances(candidates int) gate.Layout {
 }
 
 // reviewScalars describes and validates the scalar values that a node sends in an evaluation round.
-// The results of comparing several models come first (see WithReview). They are followed by the
-// distances between the predictions of a release's variants.
+// The first values compare several models (see WithReview). The remaining values measure how much
+// the variants of a release differ in their predictions.
 type reviewScalars struct {
 	review    review.Layout
 	distances gate.Layout
@@ -223,7 +222,8 @@ func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) update
 		r = updatecodec.Training(j.Algorithm, number)
 		r.Steps = j.steps
 	// Some input encodings append extra values, such as histograms, to the standard column
-	// statistics. All of these values are counts of rows, so they can be masked with fewer bits.
+	// statistics. The extra values are all row counts, so secure aggregation can use fewer bits for
+	// them.
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		if standard, err := j.Schema.WithInputs(schemas.InputsStandard); err == nil {
 			r.Counts = j.Schema.StatLen() - standard.StatLen()

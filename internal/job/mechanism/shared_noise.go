@@ -29,7 +29,8 @@ var sharedNoiseKind = Kind{Noise: "gaussian", Start: WarmStartCaveat, Guarantee:
 		Needs:   capability.ExampleGradients | capability.Rounds | capability.OneGradient,
 		Instead: "remove privacy.noise", UsualRounds: SharedRounds}}
 
-// SharesNoise reports whether each node adds only a share of the noise.
+// SharesNoise reports whether the job uses shared noise, in which each node adds only part of the
+// noise that differential privacy requires.
 func SharesNoise(p Privacy) bool { return p.Protect == Example && p.Noise == SharedNoise }
 
 // WithoutPeers returns the privacy settings for the worst case of shared noise, in which every
@@ -71,10 +72,10 @@ func checkShared(p Privacy) error {
 type Grid struct {
 	Clip      int64 // the clip norm
 	Deviation int64 // the standard deviation of one node's noise
-	// Sum is the limit for each coordinate of the gradient sum, and Noise is the limit for each
-	// coordinate of the noise. A node clamps both before adding them. The two limits add up to
-	// MaxCoordinate, so the result is always in range. A node's data therefore cannot cause an
-	// overflow, get its update rejected, or affect the update's checksums.
+	// A node clamps each coordinate of its gradient sum to ±Sum, and each coordinate of its noise
+	// to ±Noise, before adding the two. Sum + Noise equals MaxCoordinate, so the result is always
+	// in range. A node's data therefore cannot cause an overflow, get the node's update rejected,
+	// or affect the update's checksums.
 	Sum, Noise int64
 }
 
@@ -82,18 +83,18 @@ const (
 	// MaxCoordinate is the largest magnitude of a coordinate in an update.
 	MaxCoordinate = 1 << 23
 	// MaxSampled limits the expected number of rows or users in one node's training step with
-	// shared noise. A node that samples more than this scales its gradient sum down, as it does for
-	// weight_cap. This keeps the sum within the range of the quantisation grid. That range is four
-	// times the sum's average coordinate even in the worst case, where all gradients point in the
-	// same direction.
+	// shared noise. A node that exceeds this limit scales its gradient sum down, as it does when it
+	// exceeds the `weight_cap` setting. This keeps the sum within the range of the quantisation
+	// grid. Even if all gradients point in the same direction, the sum's average coordinate uses
+	// only a quarter of that range.
 	MaxSampled = 1 << 15
 	// tailDeviations is the number of standard deviations at which the noise is truncated. A sample
 	// exceeds it with probability 1e-57.
 	tailDeviations = 16
 	// minClip is the smallest clip norm, in steps of the quantisation grid. It keeps the standard
-	// deviation of each node's noise above 25 steps. The summed noise of h nodes then differs from
-	// a single discrete Gaussian by less than 10·h·exp(−π²·25²), which is negligible (Kairouz, Liu
-	// and Steinke 2021).
+	// deviation of each node's noise above 25 steps. The sum of several nodes' noise is then almost
+	// exactly a discrete Gaussian. For h nodes, the error is below 10·h·exp(−π²·25²), which is
+	// negligible (Kairouz, Liu and Steinke 2021).
 	minClip = 1 << 11
 )
 

@@ -46,12 +46,12 @@ type Config struct {
 	// map of strings, numbers and booleans that the trainer receives as node_settings; they never
 	// leave this machine
 	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
-	// on a node: decline jobs without a schema, in which trainers read their own data. Unless this
-	// is set, every erasure is reported as partial
+	// on a node: decline jobs that have no schema, because in those jobs the trainer reads its own
+	// data. If this is not set, the node reports every erasure as partial
 	TablesOnly bool `json:"tables_only,omitempty" yaml:"tables_only"`
-	// on a node: when a trainer fails in a job without secure aggregation or differential privacy,
-	// show operators its last lines of output for up to an hour. The lines may contain rows. If the
-	// node sends no live metrics, it does not send these lines either
+	// on a node: if a trainer fails, show its last lines of output to operators for up to an hour.
+	// The lines may contain rows. They are never sent for a job with secure aggregation or
+	// differential privacy, or by a node that sends no live metrics
 	ShareErrors bool `json:"share_errors,omitempty" yaml:"share_errors"`
 	// on a node: separate trainers for specific models, by model name
 	Models map[string]Config `json:"models,omitempty" yaml:"models"`
@@ -210,8 +210,8 @@ func (e *Error) Error() string {
 	return text
 }
 
-// do runs one exchange with the trainer, starting the process if necessary. If the exchange fails,
-// do terminates the process.
+// do runs one exchange of messages with the trainer, starting the process if necessary. If the
+// exchange fails, it terminates the process.
 func (p *Program) do(ctx context.Context, who Caller, exchange func(*process) error) (err error) {
 	select {
 	case p.busy <- struct{}{}:

@@ -9,8 +9,8 @@ import (
 )
 
 // digests returns the digest of each float32 tensor in the model file, keyed by tensor name. It
-// skips tensors with a single value. The digests are needed only to check that personal tensors
-// stay on the node (see checkUntied), so the map is empty if the model has none.
+// skips tensors with a single value. checkUntied uses the digests to check that personal tensors
+// stay on the node. If the model has no personal tensors, the map is empty.
 func (s *Session) digests() (map[string]string, error) {
 	all := map[string]string{}
 	if len(s.model.External.Personal) == 0 {

@@ -73,7 +73,7 @@ func (o Order) What() string {
 	return format.OneLine(text)
 }
 
-// String returns the node's name and the reason why it is outstanding.
+// String returns the node's name, and the reason why the node has not confirmed the order.
 func (n Outstanding) String() string {
 	why := map[string]string{
 		"":                     "no response yet",

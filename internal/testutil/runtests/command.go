@@ -22,7 +22,7 @@ type command struct {
 	tier     tier.Tier
 	flags    []string
 	packages []string
-	tests    []string // tests that must run; empty means all tests of the tier
+	tests    []string // tests that must run; empty means all tests of c.tier
 }
 
 var runFlag = regexp.MustCompile(`^--?run($|=)`)

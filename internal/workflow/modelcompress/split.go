@@ -11,8 +11,8 @@ import (
 	"choir.example/model/compress"
 )
 
-// A student must not be evaluated on its training rows, because it was trained on the teacher's
-// predictions for those rows.
+// A student is trained to match the teacher's predictions on its training rows, so it must be
+// evaluated on other rows.
 
 // Split divides row indices into rows for training a student and rows for checking the quality
 // gates.
@@ -22,8 +22,11 @@ type Split struct {
 }
 
 // SplitValidation divides n validation rows between training the student and checking the quality
-// gates. It is used when there are no public rows. Normally each purpose gets half of the rows. If
-// the student can train on synthetic rows, all n rows go to the gates, unless `requested` is true.
+// gates. It is used when there are no public rows to train on. Normally each purpose gets half of
+// the rows.
+//
+// If the student can train on synthetic rows, the gates get all n rows. Set `requested` to train
+// the student on validation rows even then.
 func SplitValidation(s *schemas.Schema, n int, requested bool) Split {
 	const minRows = 40
 	order, half, note := rand.New(rand.NewPCG(1, 1)).Perm(n), 0, ""
@@ -73,15 +76,15 @@ func OverlapWarning(s *schemas.Schema, public, validation []schemas.Row) string 
 		"student's metrics will be too optimistic; use files that do not overlap", all-len(unseen), all)
 }
 
-// holdOut splits the rows for which a teacher's predictions were recorded. Up to a fifth of them,
-// chosen at random, are held out for the quality gates, and the rest train the student. If enough
-// rows have labels, only labelled rows are held out, and the second result is true.
+// holdOut splits the rows for which a teacher's predictions were recorded. It holds out up to a
+// fifth of the rows, chosen at random, for the quality gates. The remaining rows train the student.
+// If enough rows have labels, only labelled rows are held out, and the result `labelled` is true.
 func holdOut(s *schemas.Schema, rows []schemas.Row) (_ Split, labelled bool, _ error) {
 	const (
 		minRows     = 20
 		minLabelled = 100
 		maxHeldOut  = 5000
-		maxOutputs  = 1 << 26 // maximum number of teacher outputs for the held-out rows (256 MiB)
+		maxOutputs  = 1 << 26 // limit on the teacher's outputs, summed over all held-out rows (256 MiB)
 	)
 	if len(rows) < minRows {
 		return Split{}, false, fmt.Errorf("the teacher has predictions for %d rows; expected at least "+

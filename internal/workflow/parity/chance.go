@@ -41,9 +41,9 @@ func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
 	return &ChanceLevel{len(rows), t.Figures()[at].Title, float64(value) / 1e6, chance}, nil
 }
 
-// guessing chooses a metric for the label and returns its key. It also returns the chance level,
-// which is the score of a model that ignores its inputs, and the standard error of the chance
-// level.
+// guessing chooses a metric that suits the label, and returns the metric's key. It also returns the
+// score of a model that ignores its inputs (the chance level), and the standard error of that
+// score.
 func guessing(s *schemas.Schema, rows []schemas.Row) (key string, chance, stdErr float64) {
 	n, counts, majority := float64(len(rows)), map[float32]float64{}, 0.
 	for _, row := range rows {

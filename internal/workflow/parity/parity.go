@@ -31,8 +31,8 @@ type Config struct {
 	// softmax probabilities over any set of items.
 	Rankings []matrixfile.Ranking
 
-	// Mapping describes how the columns are passed to the model. Mapping.Codes helps to diagnose
-	// mismatches. The other fields are used only for the warnings that Check gives when the
+	// Mapping describes how the columns are passed to the model. Check uses Mapping.Codes to
+	// diagnose mismatches. It uses the rest of Mapping only to warn about likely errors when the
 	// original model's predictions are not available.
 	Mapping   InputMapping
 	Unmatched []modelimport.UnmatchedCategories

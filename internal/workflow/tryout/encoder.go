@@ -14,8 +14,9 @@ import (
 // text encoders.
 const hashedName = "hashed n-grams"
 
-// encode replaces the texts in f with their encoder vectors. It returns a second fleet with the
-// same rows that uses hashed n-grams instead.
+// encode replaces the texts in the simulated nodes' data (f) with embedding vectors from the text
+// encoder. For comparison, it returns a second copy of the data, in which the texts are represented
+// as hashed n-grams.
 func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	var rows []schemas.Row
 	for _, part := range [][]schemas.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {

@@ -85,7 +85,7 @@ func partitionRecords(records []*record, takes func(*record) bool) (kept, taken 
 	return kept, taken
 }
 
-// holdOut randomly holds out one in holdoutEvery records, stratified by class.
+// holdOut randomly holds out the fraction 1/holdoutEvery of the records, stratified by class.
 func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken []*record) {
 	order := slices.Clone(records)
 	rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
@@ -103,10 +103,12 @@ func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken 
 	return partitionRecords(records, func(r *record) bool { return aside[r] })
 }
 
-// timeCutoffs returns, for each node, the time at which its test rows start, or nil if the rows
-// cannot be split by time. Normally all nodes share one cutoff, so that no model trains on the
-// period it is tested on. However, if most nodes have all their rows on one side of the shared
-// cutoff, each node gets its own.
+// timeCutoffs returns, for each node, the time at which its test rows start. It returns nil if the
+// rows cannot be split by time.
+//
+// Normally all nodes share one cutoff, so that no model trains on rows from the test period.
+// However, if most nodes would have all their rows on one side of that cutoff, each node gets its
+// own cutoff.
 func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {

@@ -43,8 +43,8 @@ func scalar(x float32) value {
 	return value{present: true, batchAxis: noAxis, float: true, floats: []float32{x}}
 }
 
-// isScalar reports whether v is a single constant number that can be broadcast to the other value
-// without changing that value's shape.
+// isScalar reports whether v is a single constant number that can be broadcast to the shape of
+// `other` without adding axes.
 func (v value) isScalar(other value) bool {
 	return len(v.floats) == 1 && v.batchAxis == noAxis && len(v.shape) <= len(other.shape)
 }
@@ -160,14 +160,14 @@ func (f *formula) sub(a, b value) value {
 	return f.add(a, f.neg(b))
 }
 
-// where selects elementwise between two values. It takes the second argument where the condition is
-// positive, and the third argument elsewhere.
+// where selects elementwise between two values. The result takes its element from `yes` if the
+// condition is positive, and from `no` otherwise.
 func (f *formula) where(condition, yes, no value) value {
 	return f.join("where", condition, yes, no)
 }
 
-// max returns the larger operand, and min below returns the smaller. Both select an operand
-// unchanged, so they introduce no rounding error. If the first operand is NaN, the result is NaN.
+// max returns the larger operand unchanged, so it introduces no rounding error. If the first
+// operand is NaN, the result is NaN. The same rules apply to formula.min.
 func (f *formula) max(a, b value) value {
 	if b = f.asFloats(b); len(b.floats) == 1 {
 		return f.setBounds(f.where(f.sub(b, a), b, a), float64(b.floats[0]), math.Inf(1))
@@ -184,9 +184,9 @@ func (f *formula) min(a, b value) value {
 
 func (f *formula) abs(x value) value { return f.setBounds(f.where(x, x, f.neg(x)), 0, math.Inf(1)) }
 
-// setBounds records that the layer that produces v always outputs values in [low, high]. That layer
-// must be newly created. Call setBounds if outputBounds cannot derive these bounds by interval
-// arithmetic.
+// setBounds records that the outputs of v's layer are always in [low, high]. The layer must be
+// newly created. Call setBounds only for bounds that the function outputBounds cannot derive by
+// interval arithmetic.
 func (f *formula) setBounds(v value, low, high float64) value {
 	if f.err == nil {
 		v.layer.knownBounds = &interval{low, high}

@@ -18,8 +18,8 @@ type layer struct {
 	// asGather is set on a concat layer that only reorders the values of another layer. It is a
 	// single gather layer with the same output, which may replace the concat layer later.
 	asGather *layer
-	// `codes` is set only on a layer that converts category indices to the numbers that the
-	// imported graph expects. It lists the columns that the layer converts.
+	// `codes` lists the category columns that the layer converts from choir's category indices to
+	// the numbers that the imported graph expects. It is nil for layers that do no such conversion.
 	codes []*Column
 	// knownBounds is a range that contains all of the layer's outputs. It is nil unless
 	// formula.setBounds has set it.
@@ -45,8 +45,8 @@ func (l *layer) flattened() *layer {
 	return newLayer(nn.LayerSpec{Kind: "flatten"}, []int{size(l.shape)}, l)
 }
 
-// gathered returns a gather layer with the given shape. The places argument lists the indices of
-// the elements that it selects from l's output.
+// gathered returns a gather layer that selects elements of l's output and arranges them in the
+// given shape. `places` lists the indices of the selected elements.
 func (l *layer) gathered(places []int32, shape []int) *layer {
 	g := newLayer(nn.LayerSpec{Kind: "gather", Runs: nn.RunsOf(places), Shape: shape}, shape, l)
 	g.indices = places

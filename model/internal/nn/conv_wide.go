@@ -11,8 +11,8 @@ import "choir.example/model/kernel"
 // image columns outside that window. The memory layout of the output is unchanged.
 
 // windowsPerRow returns how many neighbouring convolution windows to compute in one row of the
-// matrix product. It picks the largest number that divides the output width and whose outputs fit
-// in one SIMD vector.
+// matrix product. It picks the largest number of windows whose outputs fit in one SIMD vector. That
+// number must also be a divisor of the output width.
 func windowsPerRow(c *conv) int {
 	if c.groups > 1 || c.kernel <= c.stride {
 		return 1
@@ -34,8 +34,9 @@ func (c *conv) span() int { return c.kernel + (c.perRow-1)*c.stride }
 func (c *conv) wideDepth() int   { return c.span() * c.kernel * c.channels / c.groups }
 func (c *conv) wideFilters() int { return c.filters / c.groups * c.perRow }
 
-// wideSize returns the number of weights and biases in the widened weight matrix. It returns 0 if
-// windows are computed one at a time, because that matrix is then not needed.
+// wideSize returns the number of weights and biases in the widened weight matrix, which is used to
+// compute several convolution windows at once. It returns 0 if the layer computes one window at a
+// time.
 func (c *conv) wideSize() int {
 	if c.perRow == 1 {
 		return 0

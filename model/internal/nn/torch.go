@@ -12,9 +12,9 @@ import (
 // ChannelsLast converts the given tensors in place, from PyTorch's channels-first image layout to
 // choir's channels-last layout. The network must be a simple chain of layers.
 func (n *Network) ChannelsLast(file map[string]safetensors.Tensor) error {
-	// PyTorch and choir flatten images in different orders, so a dense layer that reads a flattened
-	// image needs its weights reordered. The variable `image` holds the image's shape from the
-	// flatten layer until that dense layer, and is nil otherwise.
+	// PyTorch and choir flatten images in different orders. If a dense layer reads a flattened
+	// image, its weights must therefore be reordered. The variable `image` remembers the shape of a
+	// flattened image until the loop reaches that dense layer. It is nil at all other times.
 	in, image := n.spec.Input, []int(nil)
 	for i := range n.nodes {
 		at := &n.nodes[i]

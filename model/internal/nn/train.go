@@ -29,9 +29,9 @@ type TrainConfig struct {
 	// but not when predicting. The model then predicts as if all classes were equally frequent. It
 	// requires the softmax loss.
 	LogitAdjustment bool
-	// Negatives enables sampled softmax. Each training step then computes outputs only for the
-	// batch's target classes and for this number of randomly sampled classes. 0 means that all
-	// outputs are computed. See Network.CheckNegatives.
+	// Negatives is the number of classes that sampled softmax draws at random in each training
+	// step. The step computes outputs only for those classes and for the batch's target classes. If
+	// Negatives is 0, all outputs are computed. See Network.CheckNegatives.
 	Negatives int
 	// Adjust, if not nil, may modify a batch's mean gradient before clipping, for example to add
 	// FedProx's proximal term or SCAFFOLD's correction. It is called once per range of parameters.
@@ -329,9 +329,9 @@ func (t *Trainer) read(from family.Source, n int) error {
 	return from.Read(t.x[:n*t.network.Inputs()], t.y[:n*t.network.Targets()])
 }
 
-// step trains on the given number of examples from the source, and returns their mean loss. Plain
-// SGD updates the parameters during the backward pass. Otherwise the optimiser updates them once
-// the gradient is complete.
+// step trains on the given number of examples from the source, and returns their mean loss. With
+// plain SGD, the parameters are updated during the backward pass. In all other cases, they are
+// updated after the whole gradient has been computed.
 func (t *Trainer) step(
 	params []float32, from family.Source, rows int, rate float64, number int, cfg *TrainConfig,
 ) (loss float64, err error) {

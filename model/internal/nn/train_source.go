@@ -64,9 +64,9 @@ type checkedSource struct {
 	family.Source
 	t    *Trainer
 	read int // number of examples read in the current pass
-	// touching is true during the first epoch, while Read is still recording which embedding rows
-	// the examples use. Until then, the trainer must assume that any trainable parameter may
-	// change.
+	// `touching` is true during the first epoch, while Read is still recording which embedding rows
+	// the examples use. Until that epoch ends, the trainer must assume that any trainable parameter
+	// may change.
 	touching bool
 }
 

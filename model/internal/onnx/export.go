@@ -82,7 +82,7 @@ func FillInitializers(file []byte, all []safetensors.Tensor) []byte {
 	return filled
 }
 
-// AppendDescription appends the metadata property "choir" to a file.
+// AppendDescription appends a description to an ONNX file, as the metadata property named "choir".
 func AppendDescription(file []byte, description string) []byte {
 	m := message(file)
 	m.bytes(14, property(Description, description))

@@ -14,9 +14,9 @@ type Objective interface {
 	// Before scaling, gradients are within ±maxGradient.
 	gradients(outputs, y []float32, d []gradPair)
 	hessianUnit() float64
-	// maxMagnitude returns upper bounds on the absolute gradient and Hessian of one output of one
-	// row, in fixed point. The bounds also hold for a sum over several outputs of a row, which the
-	// split search uses when there are many classes.
+	// maxMagnitude returns upper bounds, in fixed point, on the absolute gradient and Hessian of a
+	// single output of a row. The bounds also hold for the sum of several outputs of a row. The
+	// search for tree splits uses such sums when there are many classes.
 	maxMagnitude() gradPair
 	// maxHessianSum returns an upper bound on the total Hessian that one row adds to the histograms
 	// of an input.
@@ -54,8 +54,9 @@ func (Logistic) maxMagnitude() gradPair { return gradPair{fixedPointOne, fixedPo
 func (Logistic) maxHessianSum() float64 { return .25 + maxHessianRounding }
 
 // droppedBits returns how many low bits of a gradient and a Hessian are rounded away in
-// low-precision histograms (see Ensemble.Coarse). Gradients become multiples of 1/16. This
-// increases their variance by at most a sixteenth, however rare the label is.
+// low-precision histograms (see Ensemble.Coarse). Gradients are rounded to multiples of 1/16. Even
+// for a very rare label, this rounding increases the variance of the gradients by at most a
+// sixteenth.
 func (Logistic) droppedBits() (g, h uint) { return 12, 11 }
 
 // maxHessianRounding is the maximum amount by which histogram rounding increases the Hessian of a
@@ -85,7 +86,7 @@ func (Logistic) base(all []gradSums, leaf []float64) {
 
 func (Logistic) step(leaf []float64, rate float64) { leaf[0] = rate * clamp(leaf[0], maxLogit) }
 
-// Softmax is the cross-entropy objective for a multiclass label. Its value is the number of
+// Softmax is the cross-entropy objective for a multiclass label. Softmax(n) is the objective for n
 // classes.
 type Softmax int
 
@@ -151,8 +152,8 @@ func (s Softmax) step(leaf []float64, rate float64) {
 // Squared is the squared-error objective for a standardised numeric label.
 type Squared struct{}
 
-// countUnit is the Hessian of one row under the squared error, in fixed point. It becomes exactly 1
-// after histograms have dropped their low bits, which keeps the histogram sums small.
+// countUnit is the fixed-point Hessian of one row for the squared-error loss. Histograms drop the
+// low bits of each Hessian, which turns this value into exactly 1. Their sums therefore stay small.
 const countUnit = 1 << histogramShift
 
 func (Squared) Outputs() int           { return 1 }

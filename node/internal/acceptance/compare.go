@@ -21,10 +21,12 @@ const (
 	// this threshold, only a few nodes in a thousand reject a release that is as good as the
 	// previous one.
 	minZScore = 3
-	// refusedZScore is the threshold that applies instead of minZScore after the node has rejected
-	// a release of the model. It is lower, so a release is harder to accept. The rejected release
-	// is retested whenever rows arrive, and a recurring job may send a similar release every night.
-	// With the normal threshold, one of these many tests could pass by chance.
+	// refusedZScore replaces the threshold minZScore once the node has rejected a release of the
+	// model. It is lower than minZScore, which makes a release harder to accept.
+	//
+	// The stricter threshold is needed because the node then runs many tests. It retests the
+	// rejected release whenever rows arrive, and a recurring job may send a similar release every
+	// night. With minZScore, one of these tests could pass by chance.
 	refusedZScore = 1
 	// minRows is the minimum number of validation rows on which a release is evaluated. Even this
 	// small number is enough to detect a very large increase in loss.
@@ -32,9 +34,9 @@ const (
 	// maxRows limits the comparison of two releases to this many of the newest rows. The loss of
 	// each row is kept in memory.
 	maxRows = 1 << 16
-	// maxUnencodedRows is the maximum number of rows on which releases are compared while many of
-	// the table's texts have not been converted to vectors yet. That conversion is slow. The
-	// comparison must take only seconds, because it also runs outside the node's training hours.
+	// maxUnencodedRows limits the number of rows used to compare releases. It applies while many of
+	// the table's texts still await the slow conversion to embedding vectors. A comparison must
+	// take only seconds, because it can run outside the node's training hours.
 	maxUnencodedRows = 256
 )
 
@@ -124,14 +126,14 @@ func (r measurement) clearlyWorse(
 	}
 	before, now = *than.value, *r.value
 	if r.metric.Lower {
-		// Lower is better for this metric, as with RMSE. The test of the loss above has already
-		// shown that the difference is significant, so any increase confirms it.
+		// Lower values of this metric are better, as with RMSE. The loss was already found to be
+		// significantly worse, so any increase in the metric is enough.
 		return r.metric.Title, before, now, now > before
 	}
-	// All other metrics, such as accuracy, are proportions. A decrease matters only if it exceeds
-	// the sampling noise. For a proportion p of n rows, the standard error is at most √(p(1−p)/n).
-	// An AUC may depend on only a few rows of a rare class, so for an AUC use p = 0.5, which gives
-	// the largest error.
+	// Metrics for which higher is better, such as accuracy, are proportions. A decrease matters
+	// only if it exceeds the sampling noise. For a proportion p of n rows, the standard error is at
+	// most √(p(1−p)/n). For an AUC, use p = 0.5, which gives the largest error, because an AUC may
+	// depend on only a few rows of a rare class.
 	p := (before + now) / 2
 	if r.metric.Key == "auc" {
 		p = .5

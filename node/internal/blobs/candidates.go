@@ -13,9 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// smallCandidateBytes is the maximum size of a model variant that an evaluation task downloads in
-// advance. Larger files are not worth it: downloading in advance saves only one network round trip,
-// which is negligible compared with their download time.
+// smallCandidateBytes is the maximum size of a model variant that is prefetched for an evaluation
+// task. Prefetching saves only one network round trip. For a larger file, that saving is negligible
+// compared with the download time.
 const smallCandidateBytes = 1 << 20
 
 // prefetchCandidates downloads the model variants (candidates) of an evaluation task to disk. It
@@ -54,8 +54,8 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 	wg.Wait()
 }
 
-// has reports whether a blob does not need to be prefetched, normally because it is already cached
-// or is the node's saved release.
+// has reports whether prefetching a blob can be skipped. This is normally because the blob is
+// already in the cache or is the node's saved release.
 func (f *Fetcher) has(t *choirv1.Task, id []byte) bool {
 	if len(id) != 32 { // The id is invalid, so do not prefetch it. Fetch reports the error later.
 		return true

@@ -42,12 +42,12 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 	return last, nil
 }
 
-// Arrivals passes newly arrived training and validation rows to the callback. These are the rows
-// that arrived later than the position `after` and earlier than the time `before`. If there are
-// more than maxRows, it passes only the newest. A row that replaces an existing row does not count
-// as new.
+// Arrivals passes newly arrived training and validation rows to the callback. It selects the rows
+// that arrived between two bounds: the position `after` and the time `before`. Both bounds are
+// exclusive. If there are more than maxRows such rows, it passes only the newest. A row that
+// replaces an existing row does not count as new.
 //
-// For each row, the callback also receives the items that the row's owner already had (`has`).
+// For each row, the callback's `has` argument lists the items that the row's owner already had.
 func (r *Reader) Arrivals(
 	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {

@@ -26,8 +26,9 @@ type Later struct {
 	LeftOut int64 `json:"left_out,omitempty"`
 }
 
-// Later compares the kinds of models (federated, local and personal) that the node currently has.
-// It returns nil if too few rows have arrived.
+// Later compares the node's federated, local and personal versions of the named model on recently
+// arrived rows. It omits versions that the node does not have. It returns nil if too few rows have
+// arrived.
 func (w *Monitor) Later(name string) *Later {
 	h, _ := w.historyOf(name)
 	periods := slices.DeleteFunc(slices.Clone(h.all()),
@@ -35,8 +36,8 @@ func (w *Monitor) Later(name string) *Later {
 	if len(periods) == 0 {
 		return nil
 	}
-	// Compare the kinds of models (local, personal) that the node has loaded. A stopped node has
-	// none loaded, so fall back to the kinds that were evaluated most recently.
+	// Include the local and personal models only if the node has loaded them. A stopped node has no
+	// models loaded, so in that case include the models that were evaluated most recently.
 	wanted := periods[len(periods)-1].models()
 	if m := w.served(name); m != nil {
 		wanted = models{w.Evaluator.PersonalModel(m) != nil, w.Evaluator.LocalModel(m) != nil}

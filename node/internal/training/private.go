@@ -25,9 +25,9 @@ import (
 // through examples.Private. Anything derived from the rows leaves the node only through package
 // `protect`.
 //
-// The decision to decline a task may depend on the noised row count, but not otherwise on the rows.
-// The `admit` method checks the noised count. checkCount would use the exact count, so it does
-// nothing.
+// Whether the node declines a task must not depend on its rows, except through the noised row
+// count. The `admit` method checks that noised count. The checkCount method does nothing, because
+// it would have to use the exact count.
 type privateGuard struct{}
 
 func (privateGuard) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
@@ -65,16 +65,17 @@ func (w *Trainer) today() dp.Day {
 	return dp.DayOf(w.Now())
 }
 
-// maxWindowLagDays applies to private jobs that read only the rows of recent days (a window). The
-// last day of a task's window may be at most this many days before today. The limit allows for the
-// longest possible round, which is a week.
+// maxWindowLagDays applies to private jobs that read only the rows of recent days (a window). A
+// task's window may end at most this many days before today. The value is just over a week, because
+// a round can last up to a week.
 const maxWindowLagDays = 8
 
 // checkDay rejects a task whose window ends too long before or after today. The window is the range
 // of recent days whose rows a private job reads. Jobs without a window always pass.
 //
 // The check stops a coordinator from spending the privacy budget of future days. The privacy
-// guarantee does not depend on it, because each day that is read is also charged.
+// guarantee would hold even without this check, because a job is charged for every day that it
+// reads.
 func (w *Trainer) checkDay(t *choirv1.Task, p fedavg.Privacy) error {
 	today := int64(w.today())
 	if p.Window == 0 || t.Day >= max(today-maxWindowLagDays, int64(p.Window)) && t.Day <= today+1 {
@@ -96,9 +97,8 @@ func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
 // checkImports returns an error if the node's rows were imported in a way that is unsuitable for a
 // private job.
 //
-// It need not check that each row names its owner. If the job needs an owner column, the job's
-// schema marks that column as required. Rows that were imported without the column are then
-// skipped.
+// It does not check that each row has an owner. A job that needs owners marks the owner column as
+// required in its schema, so rows without an owner are skipped anyway.
 func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
@@ -110,8 +110,8 @@ func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	return unusable(table.CheckStableSplit())
 }
 
-// unusable takes an error that makes the node's table unusable for a private job, and converts it
-// into the reason for declining the task. It returns nil if err is nil.
+// unusable converts an error about the node's table into a reason for declining a private job's
+// task. It returns nil if err is nil.
 func unusable(err error) error {
 	switch {
 	case err == nil:
@@ -191,9 +191,9 @@ func (privateGuard) compute(
 		fedavg.EncodeState(w.slot.client.Memory()))
 }
 
-// beginPrivate fills in work with the model and examples for differentially private training
+// beginPrivate sets the model and the examples in `work` for differentially private training
 // (DP-SGD). If the job reads only the rows of recent days (a window), each round draws a new noised
-// row count. The cost of that count is part of the round's privacy cost.
+// row count. The round's privacy cost includes the cost of that count.
 func (w *Trainer) beginPrivate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, e protect.NoisedStats, rows *examples.Private,
 	work *fedavg.Work,

@@ -17,8 +17,8 @@ type Requirements struct {
 	job    *Spec
 	schema *schemas.Schema // the job's schema; nil if the job trains on raw tensors
 	memory int64           // bytes needed for the job's model
-	// terms identifies the job terms of the task from which these requirements were derived. If a
-	// later task has different terms, the job has been updated.
+	// `terms` identifies the job's privacy-related settings (the job terms) at the time when these
+	// requirements were recorded. If a later task has different terms, the job has been updated.
 	terms []byte
 }
 

@@ -9,8 +9,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Task is a task together with its parsed job specification. Create it once with NewTask when the
-// task arrives, and pass it on.
+// Task holds a task message from the coordinators, together with its parsed job specification. Call
+// NewTask only once for each message, and reuse the result.
 type Task struct {
 	*choirv1.Task
 	Spec *Spec
@@ -45,9 +45,9 @@ type Spec struct {
 	*choirv1.JobSpec
 	Declared jobspec.Declared
 
-	// `began` is the round number at which the current run of a recurring job began. The run's
-	// training rounds are counted from there. If it is 0, they are counted from the job's first
-	// round.
+	// `began` is the number of the last round before the current run of a recurring job. The run's
+	// training rounds are counted from there. If `began` is 0, they are counted from the start of
+	// the job.
 	began     uint64
 	privacy   fedavg.Privacy // the job's full privacy settings
 	malformed error          // error from parsing the job's settings

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// persistAfter is how long a transfer must run before its data is saved to disk, so that it can
-// resume after a restart. Faster transfers are never written to disk. A download is saved again at
-// the same interval.
+// persistAfter is how long a transfer must run before its data is saved to disk. A saved transfer
+// can resume after a restart. Shorter transfers are never written to disk. A long download is saved
+// repeatedly, at this interval.
 const persistAfter = time.Second
 
 const (
@@ -43,8 +43,9 @@ type Download struct {
 	// Base, if set, is the id of an earlier blob. The download then consists of the diffs that turn
 	// the earlier blob into the requested one.
 	Base []byte
-	// Tail holds the bytes with which the caller expects the blob to end. The download appends them
-	// instead of fetching them. It fetches them only if the result has the wrong digest.
+	// Tail holds the expected last bytes of the blob. The download appends these bytes instead of
+	// fetching the end of the blob. If the result has the wrong digest, the end is fetched after
+	// all.
 	Tail []byte
 	Disk partial.Dir
 	// Progress, if not nil, is called with the bytes received so far and the total.
@@ -63,8 +64,8 @@ type Download struct {
 	wrote       time.Time
 }
 
-// Fetch downloads a blob and verifies it against its id. If d.Base is set, it returns a chain of
-// diffs instead, and the caller must verify the result of applying it.
+// Fetch downloads a blob and verifies it against its id. If d.Base is set, Fetch returns a sequence
+// of diffs instead of the blob. The caller must then apply the diffs and verify the result.
 func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	if len(d.ID) != 32 {
 		return nil, fmt.Errorf("fetch blob: the id has an invalid length of %d bytes", len(d.ID))
@@ -195,8 +196,8 @@ func (d *Download) admit(total uint64) error {
 	return d.CheckSize(int64(total))
 }
 
-// add appends a downloaded chunk to d.body and reports the progress. The total argument is the blob
-// size that the coordinator declared.
+// add appends a downloaded chunk to d.body and reports the progress. `total` is the blob size that
+// the coordinator declared.
 func (d *Download) add(chunk []byte, total uint64) error {
 	size := uint64(len(d.body)) + uint64(len(chunk))
 	switch {
@@ -233,9 +234,11 @@ func HasID(body, id []byte) bool {
 	return bytes.Equal(own[:], id)
 }
 
-// ChainFile returns the name of the file that holds a download of consecutive model diffs, starting
-// from the blob with id base. The name does not depend on the target blob. The diffs for a later
-// round start with the same bytes, so their download can continue in the same file.
+// ChainFile returns the name of the file for downloading a sequence of model diffs. `base` is the
+// id of the blob from which the diffs start.
+//
+// The name does not depend on the target blob. The diffs that lead to a later round's model begin
+// with the diffs for earlier rounds, so a download for a later round can continue in the same file.
 func ChainFile(base []byte) string { return "chain-" + hex.EncodeToString(base) }
 
 // IsOnDisk reports whether the whole download has been written to its directory.

@@ -14,8 +14,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// If one of these timeouts expires, the upload switches to another coordinator. The values apply to
-// a fast connection.
+// If one of these timeouts expires, the upload switches to another coordinator. These are the
+// timeouts for a fast connection.
 const (
 	AckTimeout = 2 * time.Second // time allowed for the acknowledgement of a chunk
 	// WaitTimeout is the time allowed for a receipt or refusal once the last chunk is acknowledged.
@@ -56,8 +56,8 @@ type Upload struct {
 	// saved is the coordinator address that was saved to disk with the envelope. It is empty if the
 	// upload has not been saved.
 	saved string
-	// wentBack is true if the upload has switched back to its first coordinator (see errGoBack) and
-	// has made no progress since.
+	// wentBack is true if the upload has returned to the coordinator that received its first part,
+	// and has made no progress since. See errGoBack.
 	wentBack bool
 }
 

@@ -25,8 +25,8 @@ type OutputFlag struct {
 // JSON reports whether the user selected JSON output.
 func (o OutputFlag) JSON() bool { return o.Output == "json" }
 
-// PrintResult prints a command's result. If JSON output is selected, it prints `object` to t.Out.
-// Otherwise it formats a line as fmt.Printf does and prints the line to w.
+// PrintResult prints a command's result. If JSON output is selected, it prints the `object`
+// argument to t.Out. Otherwise it prints one line to w, formatted as by fmt.Printf.
 func (o OutputFlag) PrintResult(
 	t *Terminal, w io.Writer, object map[string]any, format string, args ...any,
 ) error {
@@ -44,8 +44,8 @@ func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(verbatim(w), 
 type Table struct {
 	head []string
 	rows [][]string
-	// data is true if the cells hold user data. Encoded identifiers in such cells are printed as
-	// they are, instead of being decoded to names.
+	// `data` is true if the cells hold user data. Such cells are printed as they are. In other
+	// tables, encoded identifiers are converted back to display names.
 	data bool
 }
 
@@ -71,7 +71,8 @@ func (t *Table) Add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// Print writes the table to w. If the table has no rows, Print writes the message `none` instead.
+// Print writes the table to w. If the table has no rows, Print writes the string argument (`none`)
+// instead.
 func (t *Table) Print(w io.Writer, none string) error {
 	if len(t.rows) == 0 {
 		_, err := fmt.Fprintln(w, none)

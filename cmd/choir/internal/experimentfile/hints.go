@@ -19,11 +19,12 @@ func WithJobKeys(text string) string {
 	return replaceFlags(text, "read.", func(key string) string { return key + ": " })
 }
 
-// replaceFlags replaces each command-line flag in a message with the configuration key of the same
-// name in the given section. The `assign` callback formats that key so that a value can follow it.
+// replaceFlags replaces each command-line flag in a message with the equivalent configuration key
+// in the given section. The `assign` callback receives the key and returns the replacement text,
+// such as the key followed by a colon.
 func replaceFlags(text, section string, assign func(key string) string) string {
-	// The flag --as-is takes no value, but the equivalent configuration key needs one. All other
-	// flags that are replaced here already have a value.
+	// The flag --as-is takes no value, but the equivalent configuration key needs one, so add the
+	// value "true".
 	text = strings.ReplaceAll(text, "--as-is", "--as-is true")
 	return rowsFlag.ReplaceAllStringFunc(text, func(flag string) string {
 		return assign(section + strings.ReplaceAll(strings.Trim(flag, "- "), "-", "_"))

@@ -70,7 +70,7 @@ func (*pipe) Seek(int64, int) (int64, error) { return 0, errors.ErrUnsupported }
 
 // streamEnds is a writer that records the first bytes and the last byte of a stream.
 type streamEnds struct {
-	head []byte // up to 8 bytes
+	head []byte // the first bytes of the stream, at most 8
 	last byte   // last byte that is not a space or NUL (UTF-16 pads ASCII with NUL)
 }
 
@@ -102,10 +102,11 @@ func (e *streamEnds) check() error {
 }
 
 // CutPipeError reports that the input from a pipe was truncated. The wrapped error has a hint that
-// is meant for choir data import. Other commands should show Advice instead.
+// is meant for `choir data import`. Other commands should show the hint in the Advice field
+// instead.
 type CutPipeError struct {
 	error
-	Advice string // hint for commands other than import
+	Advice string // hint for commands other than `choir data import`
 }
 
 func newCutPipeError(text, more string) error {

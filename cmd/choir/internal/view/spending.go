@@ -21,8 +21,9 @@ func WarnIfWeak(w io.Writer, epsilon, delta float64) {
 	}
 }
 
-// Spending is the privacy budget that one node's rows have spent in all private jobs, according to
-// the coordinators' ledger. If spending is tracked by period, Epsilon is the maximum over all days.
+// Spending is the privacy budget that all private jobs have spent on one node's rows, according to
+// the coordinators' ledger. The ledger may track the rows of each day separately. Epsilon is then
+// the highest value of any day.
 type Spending struct {
 	Node    string  `json:"node"`
 	Epsilon float64 `json:"epsilon"`
@@ -76,7 +77,8 @@ func DescribeMaxSpending(all []Spending, delta float64) string {
 	return strings.Join(append([]string{text}, DescribePeriods(highest)...), "\n")
 }
 
-// DescribePeriods describes spending by period. Nodes with identical values share a line.
+// DescribePeriods describes how much privacy budget the nodes have spent on rows from different
+// days. Nodes with identical values share a line.
 func DescribePeriods(all ...Spending) (lines []string) {
 	var texts []string
 	nodes := map[string][]string{}

@@ -72,9 +72,10 @@ func (p Parser) earlierNumbers(separator string) string {
 }
 
 // chooseNumberForm selects the number format for a file. It prefers the user's setting, then the
-// format that the file's first values indicate, then the format of earlier imports. As an
-// exception, numbers such as 1,5 require an explicit setting in a table's first import. The same
-// applies to a file that is not being imported into a table.
+// format that the file's first values indicate, then the format of earlier imports.
+//
+// In two cases, numbers such as 1,5 are accepted only if the user sets the format: in a table's
+// first import, and in a file that is not being imported into a table.
 func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 	s := &f.decimals
 	s.separator, s.unconfirmed = separator, false
@@ -108,9 +109,9 @@ func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
 	f.setNumberForm(read)
 }
 
-// applyFormToTexts applies the number format of earlier CSV imports to the text cells of a workbook
-// or Parquet file. It does nothing if those imports used a decimal comma but the first text cells
-// use a decimal point.
+// applyFormToTexts handles numbers that a workbook or Parquet file stores as text. It selects the
+// number format of the table's earlier CSV imports for these cells. However, it does nothing if
+// that format has a decimal comma and the file's first rows use a decimal point.
 func (f *tableReader) applyFormToTexts(rows *typedRows) {
 	d := f.fields.config.earlier()
 	if f.fields.decimals.given || d.Separator == "" || d.Numbers == "" {
@@ -144,7 +145,8 @@ func (f *tableReader) applyFormToTexts(rows *typedRows) {
 }
 
 func (f *fieldParser) setNumberForm(form string) {
-	// For a decimal point, use the default format, which also accepts values such as $1,249.
+	// If the numbers use a decimal point, select the default format (""), because it also accepts
+	// values such as $1,249.
 	if form == dialects.NumbersPoint {
 		form = ""
 	}

@@ -186,10 +186,10 @@ func isWestern(before byte, run []byte, after byte) bool {
 	switch inWord := isLetter(before) || isLetter(after); {
 	case len(run) > 3, len(run) > 1 && accents > 0 && !inWord:
 		return false
-	// A symbol followed by a byte in this range could instead be one two-byte character in Big5 or
-	// Shift JIS.
+	// A symbol and the byte after it could also be a single two-byte character in Big5 or Shift
+	// JIS, if that byte is '@' or higher.
 	case in(others, last) && after >= '@':
-		// Accept only an apostrophe (0x92) that follows a letter.
+		// Accept the symbol only if it is an apostrophe (0x92) that follows a letter.
 		return last == 0x92 && (isLetter(before) || accents > 0)
 	case len(run) == 1 && accents == 1 && after >= '@' && !isLetter(after):
 		return after == '_' || after == '|' || after == '@'
@@ -209,7 +209,7 @@ type gbkStats struct {
 	// `neighbours` counts the characters that seem to be part of a word. Such a character follows
 	// another multibyte character, or is a common one-character word.
 	neighbours int
-	inWords    int // characters between Latin letters
+	inWords    int // multibyte characters between two Latin letters
 	japanese   int // characters with a Shift JIS lead byte, which is rare in GBK
 	foreign    int // kana, Greek, Cyrillic and unused codes, which suggest Big5 or EUC-JP
 	hangul     map[[2]byte]bool
@@ -258,13 +258,17 @@ func countGBK(text []byte) gbkStats {
 	return p
 }
 
-// isKorean reports whether the text looks like EUC-KR: it has many distinct characters in the
-// Hangul syllable range, and no frequent Chinese characters beyond that range.
+// isKorean reports whether the text looks like Korean in the EUC-KR encoding. Such a text has many
+// distinct characters in the byte range of Korean syllables. It has none of the frequent Chinese
+// characters that lie above that range.
 func (p gbkStats) isKorean() bool { return len(p.hangul) >= 12 && p.late == 0 }
 
-// looksLikeGBK reports whether text is invalid UTF-8 and nearly all of its non-ASCII bytes pair up
-// into common Chinese characters that form words. Bytes from European code pages do not pair up,
-// and Big5, Japanese and Korean use different ranges.
+// looksLikeGBK reports whether text appears to be Chinese in the GBK encoding. The text must not be
+// valid UTF-8. When it is read as GBK, nearly all of its non-ASCII characters must be common
+// Chinese characters, and some must form words.
+//
+// European encodings fail this test because their bytes do not form valid two-byte characters.
+// Big5, Japanese and Korean encodings fail it because they use different byte ranges.
 func looksLikeGBK(text []byte) bool {
 	// Valid UTF-8 is not treated as GBK. The last line is not checked, because it may be cut off in
 	// the middle of a character.

@@ -10,11 +10,12 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// The plaintext of a block is the number of rows followed by the columns: split, arrival time,
-// first-seen time, feedback keys, and one column for each value of a row. A numeric column starts
-// with one of the constants below, which selects the narrowest lossless encoding. Each constant is
-// also the number of bytes per row. Images and stored texts use the encodings formPixels and
-// formTexts.
+// The plaintext of a block starts with the number of rows. The columns follow in this order: split,
+// arrival time, first-seen time, feedback keys, and the row values.
+//
+// A numeric column uses the narrowest encoding that is lossless. It starts with one of the
+// constants below, which identifies that encoding and equals its number of bytes per row. Images
+// and stored texts use the encodings formPixels and formTexts instead.
 const (
 	formConstant = 0 // all rows have the same value, stored once as a float64
 	formByte     = 1 // one unsigned byte per row; 255 represents a missing value
@@ -34,9 +35,10 @@ const (
 // row.
 func rowsInBlock(width int) int { return max(1, min(MaxBlockRows, maxBlockValues/width)) }
 
-// partCodes lists the splits. A block stores each row's split as an index into this list. The empty
-// string means that the row has no split yet. A row's split can depend on the digest of its file,
-// which is known only after the whole file has been read.
+// partCodes lists the splits. A block stores each row's split as an index into this list.
+//
+// The empty string marks a row whose split is not known yet. This happens because the split can
+// depend on the file's digest, which is available only after the whole file has been read.
 var partCodes = [...]Part{Train, Validation, Held, ""}
 
 // code returns the index of p in partCodes, or -1 if p is unknown.
@@ -256,9 +258,9 @@ func orMissing(x float64) float64 {
 	return x
 }
 
-// formPixels is the encoding for an image, which stores all of the image's columns together. In a
-// block, this constant is followed by the number of columns, and then by the pixels of each row,
-// one byte per pixel.
+// formPixels is the encoding for an image. An image occupies several values of a row, which are
+// stored together. In a block, this constant is followed by the number of those values. The pixels
+// of each row come next, one byte per pixel.
 const formPixels = imagefile.Packed
 
 // appendPixels appends the image of each row to out, in the formPixels encoding. The image's packed

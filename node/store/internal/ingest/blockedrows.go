@@ -14,30 +14,31 @@ import (
 )
 
 // blockedRows holds the rows of a file that are not imported because their owner was erased. The
-// table may still contain copies of these rows that were imported before it had an owner column.
-// The erasure could not find those copies, so the current import destroys them.
+// table may still contain copies of these rows, imported before the table had an owner column. The
+// erasure could not find those copies, so the current import destroys them.
 //
-// Only a stored row without an owner can be a copy. If the row has a key, it is a copy if a blocked
-// row has the same key. If it has no key, it must have the same values as a blocked row and belong
-// to:
+// Only a stored row without an owner can be a copy. A stored row with a key is a copy if a blocked
+// row has the same key. A stored row without a key is a copy if it has the same values as a blocked
+// row and came from one of these imports:
 //
-//   - an import of the same file, or
-//   - an import that overlaps the file and has no owners at all.
+//   - an earlier import of the same file;
+//   - an import that overlaps the file and in which no row has an owner.
 //
-// In other imports, a row without an owner belongs to an anonymous (guest) customer.
+// In all other imports, a row without an owner is assumed to belong to an anonymous (guest)
+// customer.
 type blockedRows struct {
 	tx   *table.Tx
 	keys map[keyindex.Key]bool
-	// `rows` holds the blocked rows in a temporary import, which is never committed. Its appender
-	// (rows.to) is nil until the first row is blocked.
+	// `rows` holds the blocked rows in a temporary import, which is never committed. The field
+	// rows.to, which writes to that import, is nil until the first row is blocked.
 	rows stagedRows
 
 	// The `compare` method sets these fields:
 	//
-	//   - stored: the blocked rows that equal a row in the table.
-	//   - blocks: the table blocks that may contain copies of those rows.
-	//   - kinds: each combination of key and owner columns that a possible copy lacks (see
-	//     missingIdentifiers).
+	//   - `stored` holds the blocked rows that equal a row in the table.
+	//   - `blocks` lists the table's storage blocks that may contain copies of those rows.
+	//   - `kinds` records which key and owner columns the possible copies lack. It has one entry
+	//     for each combination of missing columns (see missingIdentifiers).
 	stored bitset
 	blocks []*engine.Block
 	kinds  map[string]bool
@@ -64,13 +65,15 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	return b.rows.add(row, engine.Held)
 }
 
-// compare finds the blocked rows that may have a stored copy without a key. `admitted` holds the
-// file's other rows, which will be imported. `old` is the earlier import of the same file content,
-// or nil. The transaction must hold the edit lock.
+// compare finds the blocked rows of which the table may hold a copy that has no key. `admitted`
+// holds the file's other rows, which will be imported. `old` is the earlier import of the same file
+// content, or nil. The transaction must hold the edit lock.
 //
 // Call compare before the admitted rows are merged into the table, because it needs the whole file
-// to detect an overlap with an earlier import. It pairs the admitted rows with stored rows first.
-// This prevents an anonymous customer's row from being mistaken for a copy of a blocked row.
+// to detect an overlap with an earlier import.
+//
+// The admitted rows are matched with stored rows before the blocked rows are. Otherwise, an
+// anonymous customer's stored row could be mistaken for a copy of a blocked row.
 func (b *blockedRows) compare(
 	ctx context.Context, admitted *stagedRows, old *engine.ImportRecord, absent []string,
 ) error {
@@ -98,9 +101,9 @@ func (b *blockedRows) compare(
 			return m.Hidden&table.HiddenErased == 0
 		},
 		skips: func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
-		// Rows of the file may equal rows of an earlier import. Accept these matches only if they
-		// are unlikely to be coincidental. The same test is used when an import fills in missing
-		// keys and owners.
+		// Rows of the file may equal rows of an earlier import by coincidence. Treat equal rows as
+		// copies only if a coincidence is unlikely. An import applies the same test before it fills
+		// in the missing keys and owners of stored rows.
 		trusts: func(v overlap.Verdict) bool {
 			return sameFile || v.Overlaps ||
 				v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
@@ -119,9 +122,9 @@ func (b *blockedRows) compare(
 	return err
 }
 
-// findKinds scans the stored rows that have neither a key nor an owner. It notes which key and
-// owner columns each such row lacks, and adds each combination to b.kinds. It returns the ids of
-// the imports in which at least one row has all its owner columns filled in.
+// findKinds scans the stored rows that have neither a key nor an owner. For each such row, it adds
+// the combination of missing key and owner columns to b.kinds. It returns the ids of the imports
+// that contain at least one row with a known owner.
 func (b *blockedRows) findKinds(
 	ctx context.Context, blocks []*engine.Block,
 ) (map[string]bool, error) {
@@ -143,9 +146,9 @@ func (b *blockedRows) findKinds(
 	})
 }
 
-// unidentified returns a function that detects rows with neither an owner nor a key. For such a
-// row, the function returns the names of the missing columns (see missingIdentifiers). For any
-// other row, it returns "".
+// unidentified returns a test for rows that have neither an owner nor a key. For such a row, the
+// test returns the names of the missing columns (see missingIdentifiers). For any other row, it
+// returns "".
 func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	owners, lacks, keyed := forget.OwnersOf(schema), missingIdentifiers(schema), schema.Keyed()
 	return func(row schemas.Row) string {
@@ -186,9 +189,9 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 	return found, b.tx.PruneVocabulary(ctx)
 }
 
-// equalRows returns the stored rows that equal a blocked row and have no owner. It is called after
-// the file's other rows have been merged into the table. A row is identified by its block's
-// sequence number, shifted left by 16 bits, plus its index in the block.
+// equalRows returns the set of stored rows that have no owner and equal a blocked row. The set
+// identifies each row as block<<16 | index, where `block` is the sequence number of the row's
+// storage block. Call equalRows after the file's other rows have been merged into the table.
 func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, error) {
 	copies, kindOf := bitset{}, unidentified(b.tx.Schema())
 	if len(b.stored) == 0 {
@@ -216,9 +219,9 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 	return copies, nil
 }
 
-// hideCopies marks the stored copies of blocked rows as erased, and returns their number. The
-// copies are the rows in the set `equal` (see equalRows), and any row without an owner that has the
-// same key as a blocked row.
+// hideCopies marks the stored copies of blocked rows as erased, and returns the number of copies.
+// Every row in the set `equal` is a copy (see equalRows). So is every row that has no owner and has
+// the same key as a blocked row.
 func (b *blockedRows) hideCopies(pass *table.RowPass, equal bitset) (found int, err error) {
 	owners, keys := forget.OwnersOf(b.tx.Schema()), schemas.NewKeys(b.tx.Schema())
 	hasBlockedKey := func(row schemas.Row) bool {

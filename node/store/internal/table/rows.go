@@ -57,9 +57,9 @@ func (t *Table) rowsIn(
 	return slices.Clip(kept), nil
 }
 
-// convert converts rows to another schema, reusing each row's memory if it is large enough. It
-// calls the invalid callback for each row that lacks the label or a required value after
-// conversion.
+// convert converts rows to another schema, reusing each row's memory if it is large enough. If a
+// converted row lacks the label or a required value, convert passes the row's index to the
+// `invalid` callback.
 func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, invalid func(i int)) {
 	out := make(schemas.Row, to.Values())
 	for i, row := range rows {
@@ -193,8 +193,8 @@ func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Hold
 	}
 	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 		if skip--; skip < 0 {
-			// Use the converted row even if it is invalid. The customer has the row's item even if
-			// other required values are missing.
+			// Use the converted row even if it lacks a required value, because it still shows that
+			// the customer has the item.
 			terms.Into(converted, row)
 			h.Add(converted)
 		}

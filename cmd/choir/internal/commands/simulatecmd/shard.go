@@ -68,8 +68,8 @@ func kubernetesShard(getenv func(string) string) (shardChoice, error) {
 }
 
 // slurmShard returns the shard (the part of a sweep) that this task of a Slurm job array must run.
-// The array's task IDs may start at any number, but must be evenly spaced. A task cannot see the
-// other tasks' IDs, so it could not compute its position otherwise.
+// The array's task IDs may start at any number. They must be evenly spaced, because each task
+// computes its position without seeing the other tasks' IDs.
 func slurmShard(getenv func(string) string) (shardChoice, error) {
 	const variable = "SLURM_ARRAY_TASK_"
 	n := map[string]int{}
