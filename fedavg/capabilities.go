@@ -12,7 +12,7 @@ import (
 // explicitSettings records which settings the user gave explicitly. Algorithm does not otherwise
 // keep this information, and compatibility errors need it.
 type explicitSettings struct {
-	strategy, rule string // names as given in the settings
+	strategy, rule string // names of the strategy and the robust rule, as the user wrote them
 	// Each field is true if the user gave the setting of that name. For `compression`, the
 	// subsettings `codec` and `histograms` do not count.
 	epochs, batch, local, compression bool
@@ -90,8 +90,8 @@ func (a *Algorithm) strategyPart() capability.Part {
 	return p
 }
 
-// checkUnclipped returns an error if privacy.clip is set. Strategies that do not support clipping
-// call it with their name.
+// checkUnclipped returns an error if the privacy.clip setting is used. A strategy that does not
+// support clipping calls this method, and passes its own name for the error message.
 func (a *Algorithm) checkUnclipped(name string) error {
 	return capability.Check(capability.Setting("privacy.clip", a.Clip > 0, capability.Clipping),
 		capability.Part{Role: capability.Strategy, Name: "strategy " + name,
@@ -103,10 +103,10 @@ func (a *Algorithm) rulePart() capability.Part {
 		Or("use rule mean")
 	p.Name = "robust rule " + cmp.Or(a.explicit.rule, "of this job")
 	if a.Trusts() {
-		// With this rule, the coordinator trains the model itself to obtain a trusted update, so
-		// the model must be built in. The trusted update is never stale and uses no per-node state.
-		// The rule therefore also requires synchronous rounds and a strategy that keeps no state on
-		// nodes.
+		// This robust rule has the coordinator train the model to obtain a trusted update, so the
+		// model must be built in. The trusted update starts from the current model and uses no
+		// per-node state. For the nodes' updates to be comparable, rounds must be synchronous and
+		// the strategy must keep no state on nodes.
 		p.Needs |= capability.Native | capability.Rounds | capability.NoMemory
 	}
 	return p

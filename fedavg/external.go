@@ -72,10 +72,9 @@ func (c *externalEngine) unaliased(part []float32) []float32 {
 	return c.copied
 }
 
-// begin sets up the client's buffers for one update. External models may be large, so begin reuses
-// the global model's buffer if it can. That buffer then receives the delta, and finally the
-// quantised delta. Reuse requires the caller's permission (w.Spend) and a strategy that needs only
-// the delta.
+// begin sets up the client's buffers for one update. External models may be large, so begin saves
+// memory by overwriting the global model, first with the delta and then with the quantised delta.
+// It does so only if the caller allows it (w.Spend) and the strategy needs nothing but the delta.
 func (c *externalEngine) begin(w *Work) error {
 	if w.Trainer == nil {
 		return model.ErrExternal

@@ -113,9 +113,9 @@ var strategies = map[string]struct {
 		}},
 }
 
-// adaptiveParams returns the default parameters of FedAdam, FedYogi and FedAdagrad. If beta2 is the
-// marker `optional`, beta1 and beta2 are omitted. That is for FedAdagrad, which uses no moving
-// averages.
+// adaptiveParams returns the default parameters of FedAdam, FedYogi and FedAdagrad. FedAdagrad uses
+// no moving averages, so it passes the constant `optional` as beta2. The result then omits beta1
+// and beta2.
 func adaptiveParams(rate, beta2 float64) paramDefaults {
 	t := paramDefaults{"server_rate": rate, "uniform": optional, "tau": .001}
 	if beta2 != optional {

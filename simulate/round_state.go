@@ -26,10 +26,9 @@ type roundState struct {
 	failed   map[string]error // errors of expected nodes that failed to compute their update
 }
 
-// failure returns the error of a node that failed to compute its update, or nil if no failure is
-// known yet. If several nodes fail, the error must not depend on which of them fails first. failure
-// therefore reports the first failed node in name order, and only after all nodes before it have
-// computed their updates.
+// failure returns the error of the first failed node, in name order. It returns nil if no node has
+// failed, or if a node earlier in that order is still computing its update. The result therefore
+// does not depend on the timing of the failures.
 func (c *roundState) failure() error {
 	if len(c.failed) == 0 {
 		return nil
@@ -70,7 +69,7 @@ func waitForEnd(ctx context.Context) (*fedavg.Update, error) {
 
 // failRoundOnError wraps the function that computes a Byzantine node's malicious update (`forge`).
 // If that function fails, the wrapper reports the round as failed and blocks until the run ends.
-// For an honest node, `forge` is nil, and so is the result.
+// failRoundOnError returns nil if `forge` is nil, which is the case for an honest node.
 func (b *testbed) failRoundOnError(
 	c *roundState, forge func(ctx context.Context) (*fedavg.Update, error),
 ) func(ctx context.Context) (*fedavg.Update, error) {

@@ -25,8 +25,8 @@ const (
 )
 
 // isImported reports whether the settings describe a network that was imported from another
-// framework. Such a network is recognised by one of two signs: it reads raw inputs, or its first
-// layer is a frozen scale layer. That layer converts inputs in [0, 1] to pixel values.
+// framework. It assumes so if the network reads raw inputs, or starts with a frozen layer that
+// scales inputs in [0, 1] to pixel values.
 func isImported(s *fedavg.Settings) bool {
 	layers := s.Architecture.Layers
 	return len(layers) > 0 && (s.Inputs == schemas.InputsRaw || isFrozenScale(layers[0]))
@@ -44,8 +44,8 @@ func fineTuningSettings(schema *schemas.Schema, s fedavg.Settings) fedavg.Settin
 	}
 	l := &s.Local
 	switch kind := l.Optimiser.Kind; {
-	// With this differential privacy mechanism, nodes only compute gradients and the coordinator
-	// takes the training steps. Set the coordinator's learning rate instead of the nodes'.
+	// In some private jobs, nodes only compute gradients and the coordinator takes the training
+	// steps. For such a job, set the learning rate of the coordinator, not of the nodes.
 	case !mechanism.Of(s.Privacy).Part.Has(capability.OwnSteps):
 		if reflect.ValueOf(s.Strategy).IsZero() {
 			s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: 10 * rate, Tau: .025}

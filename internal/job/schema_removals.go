@@ -26,8 +26,8 @@ func SchemaRemovals(was, now *schemas.Schema) string {
 		switch values := missingIn(c.Categories, old.Categories); {
 		case !ok:
 			lost = append(lost, "column "+old.Name)
-		// A user who changes a column's kind does so deliberately, so its lost categories or range
-		// are not reported.
+		// Changing a column's kind is deliberate, so do not report the categories or range that the
+		// column loses.
 		case c.Kind != old.Kind:
 		case values != "":
 			lost = append(lost, fmt.Sprintf("values of %s (%s)", old.Name, values))

@@ -144,9 +144,9 @@ func legacyMatches(sentence string, code Code) bool {
 		phrases[code] != "" && strings.Contains(sentence, phrases[code])
 }
 
-// withLegacyPhrase makes sure that older versions of choir can recognise a reason. They search the
-// reason's sentence for a fixed phrase. If the phrase is missing, because an error text in the
-// sentence has been reworded, withLegacyPhrase appends it in parentheses.
+// withLegacyPhrase makes sure that older versions of choir can recognise a reason. Those versions
+// search the reason's sentence for a fixed phrase, which a reworded error message may no longer
+// contain. If the phrase is missing, withLegacyPhrase appends it in parentheses.
 func withLegacyPhrase(sentence string, code Code) string {
 	if strings.Contains(sentence, phrases[code]) {
 		return sentence

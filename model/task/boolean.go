@@ -48,8 +48,9 @@ func (binaryTask) Check(e *model.Evaluation, limit int64) error {
 	return nil
 }
 
-// CheckCounts validates the fields that all tasks share: the number of examples (at most limit),
-// the number of correct predictions, and the loss.
+// CheckCounts validates the fields that evaluations of every kind of label have: the number of
+// examples, the number of correct predictions, and the loss. `limit` is the maximum number of
+// examples.
 func CheckCounts(e *model.Evaluation, limit int64) error {
 	if e.Examples < 0 || e.Examples > limit {
 		return fmt.Errorf("the number of examples is %d; expected 0 to %d", e.Examples, limit)

@@ -9,14 +9,16 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// A prediction request is parsed with the schema of the release, which can lose information. A
-// value that this schema does not list is replaced, although the table's schema may have grown to
-// include the value. The table may also have columns that the release lacks, such as a key or an
-// owner.
+// When feedback on a prediction arrives, the request's inputs are stored as a row. That row must be
+// as complete as an imported one. However, requests are parsed with the release's schema, which can
+// lose information in two ways:
 //
-// When feedback arrives, the request's inputs are stored as a row, and that row must be as complete
-// as an imported one. Such requests are therefore parsed a second time with an "extended schema",
-// which combines both schemas. For values that are in neither schema, see rawinputs.go.
+//   - Values that the release's schema does not list are replaced, even if the table's schema lists
+//     them.
+//   - Columns that only the table has, such as a key column or an owner column, are dropped.
+//
+// An affected request is therefore parsed a second time with an "extended schema", which combines
+// both schemas. For values that are in neither schema, see rawinputs.go.
 
 // extendedSchema caches the combination of a release's schema and its table's schema. The combined
 // schema starts with the release's columns. If the table's version of a column accepts more values,
@@ -29,8 +31,8 @@ type extendedSchema struct {
 	own, extended *schemas.Schema
 }
 
-// of combines a release's schema with the schema of its table (`own`). It returns nil if the
-// table's schema adds no columns or values to the release's.
+// of returns the extended schema, which combines a release's schema with its table's schema
+// (`own`). It returns nil if the table adds no columns or values.
 func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -62,8 +64,9 @@ func (w *extendedSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	return w.extended
 }
 
-// extendedSchemaOf returns a release's schema, extended with the columns and values that only its
-// table has. It returns nil if the node has no such table, or if the table adds nothing.
+// extendedSchemaOf returns a release's schema, extended with any further columns and values from
+// the node's table. It returns nil if the node has no table for the release, or if the table adds
+// nothing.
 func (s *Server) extendedSchemaOf(m *release) *schemas.Schema {
 	// A prediction must not fail because its table cannot be opened. The error is reported later,
 	// when feedback needs the table.
@@ -74,7 +77,8 @@ func (s *Server) extendedSchemaOf(m *release) *schemas.Schema {
 	return m.extended.of(m.model.Schema, table.Schema())
 }
 
-// extraInputs returns the names of the table's key and owner columns that the release lacks.
+// extraInputs returns the names of the key columns and owner columns that are in the table's schema
+// but not in the release's.
 func (s *Server) extraInputs(m *release) (names []string) {
 	if extended := s.extendedSchemaOf(m); extended != nil {
 		for _, c := range extended.Columns[len(m.model.Schema.Columns):] {
@@ -119,13 +123,12 @@ func (in inputs) without(drop func(Tensor) bool) inputs {
 	return rest
 }
 
-// readExtended parses a prediction's inputs a second time, now including the columns and values
-// that only the table's schema has. It saves the result in p, so that a complete row can be stored
-// when feedback arrives. This is needed, for example, if the release ignored some inputs or
-// replaced unknown values.
+// readExtended parses a prediction's inputs a second time, with the extended schema. This recovers
+// the inputs that the release ignored and the unknown values that it replaced. The result is saved
+// in p, so that a complete row can be stored when feedback arrives.
 //
 // The `space` buffer must still hold the values from the first parse. readExtended returns an error
-// if a column that only the table has contains an invalid value.
+// for an invalid value in a column that only the table has.
 func (s *Server) readExtended(
 	p *prediction, m *release, all, read inputs, warnings *predictor.Warnings, space *scratch,
 ) (err error) {
@@ -144,9 +147,9 @@ func (s *Server) readExtended(
 		if p.extendedRows, err = readRows(extended, all, warned.Add, again); err == nil {
 			p.extended, schema, rows, read, warnings, space = extended, extended, p.extendedRows, all, warned, again
 		} else if !further {
-			// Parsing with the extended schema failed, but the request has only inputs that the
-			// release has already parsed. Those parsed rows can be stored when feedback arrives, so
-			// ignore the error.
+			// Ignore the error from the extended schema. The first parse, with the release's
+			// schema, already covered all inputs of this request. Its rows can be stored when
+			// feedback arrives.
 			err = nil
 		}
 	}
@@ -177,8 +180,8 @@ func storesMoreTexts(extended, release *schemas.Schema) bool {
 func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schemas.Row) {
 	m := s.models()[p.model.Name]
 	if m == nil {
-		// The model is no longer being served. An empty release is enough here, because the code
-		// below uses the release only to cache schema conversions.
+		// The model is no longer served. The code below uses the release only as a cache for schema
+		// conversions, so an empty release is enough.
 		m = new(release)
 	}
 	terms := m.toStore.between(p.model.Schema, own)
@@ -190,9 +193,9 @@ func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schema
 		row = terms.Convert(row)
 		if extended != nil {
 			for k, x := range extended.Convert(p.extendedRows[i]) {
-				// Use the value from the extended schema unless it is missing. If the request had
-				// no time, the server filled one in during the first parse, and that time must be
-				// kept.
+				// Prefer the value that was parsed with the extended schema, unless it is missing.
+				// A missing value must not overwrite a timestamp that the server added during the
+				// first parse.
 				if !math.IsNaN(x) {
 					row[k] = x
 				}

@@ -25,10 +25,12 @@ func Mark(model string, version uint64) [MarkSize]byte {
 	return [MarkSize]byte(sum[:])
 }
 
-// Lineage records the rounds and initial models that each release in a verified log derives from. A
-// round is included if its updates affected the released model. Evaluation rounds are excluded,
-// because they only choose among models. An operator may supply a model file with the same weights
-// as models in the log. Such a file is treated as deriving from the earliest of those models.
+// Lineage records the rounds and initial models from which each release in a verified log derives.
+// A round is included if its updates affected the released model. Evaluation rounds are excluded,
+// because they only choose among models.
+//
+// If an operator supplies a model file, the file is treated as deriving from the earliest model in
+// the log that has the same weights.
 type Lineage struct {
 	Releases []*Released // in log order
 
@@ -56,8 +58,9 @@ type ancestor struct {
 	nodes  []string // nodes whose updates produced the model
 	// `given` is set if this model was supplied as the job's initial model. It is nil if a round
 	// produced the model.
-	given  *StartModel
-	origin *Origin // set if the supplied file has the weights of an earlier model in the log
+	given *StartModel
+	// earlier model in the log with the same weights; set only for a supplied model file
+	origin *Origin
 
 	initial  bool // true for the untrained model that a statistics round produced
 	released bool
@@ -72,7 +75,7 @@ type Origin struct {
 	// Release is the release with the same weights as the supplied file. It is nil if the file
 	// instead matches a round's model that had not yet been released.
 	Release *Released
-	Variant string // name of the variant of Release
+	Variant string // the variant of that release that matches the file
 	Job     string
 	Round   uint64
 
@@ -94,10 +97,10 @@ type lineageReader struct {
 	// the weights.
 	origins map[[32]byte]*Origin
 	latest  map[string]*ancestor // the newest model of each job
-	// `starts` maps each job to the digest of the initial model of its latest run from scratch (see
-	// RunPlanned.Start).
+	// `starts` holds the digest of each job's initial model, keyed by job name. It refers to the
+	// job's latest run that trained from scratch (see RunPlanned.Start).
 	starts map[string][32]byte
-	open   map[string]*ancestor // each job's open round
+	open   map[string]*ancestor // the model that each job's open round will produce, by job name
 }
 
 // LineageOf builds the Lineage from the records of a verified log.
@@ -187,8 +190,8 @@ func (l *lineageReader) addStartModel(s *StartModel) {
 
 func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 	if a.round == 0 && a.parent == nil && l.origins[l.weights.model(blob)] != nil {
-		// If a job has both a schema and an external trainer, its initial model first appears in
-		// the log as the result of round 0.
+		// This model is a supplied initial model. If a job has both a schema and an external
+		// trainer, the log first shows that model as the result of round 0.
 		l.addStartModel(&StartModel{Job: a.job, Blob: blob})
 		a.parent = l.latest[a.job]
 	}
@@ -233,9 +236,9 @@ func (l *lineageReader) release(r *Released) {
 	}
 }
 
-// recordVariants remembers the weights of a release's variants, so that a file with the same
-// weights can later be traced to this release. Weights that the log has already attributed to
-// another release or model keep their earlier origin.
+// recordVariants records a release as the origin of its variants' weights. A file with the same
+// weights can then be traced to the release. If the weights already appeared in another release or
+// model, that earlier origin is kept.
 func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	if a == nil {
 		return
@@ -250,10 +253,10 @@ func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	}
 }
 
-// mayBeCopyOf yields the earlier models of which an operator-supplied file could be a copy. A model
-// qualifies if its weights cannot be compared with the file's, because the log lacks one of the two
-// digests. mayBeCopyOf yields nothing if `file` was not supplied by an operator, or if its origin
-// is known.
+// mayBeCopyOf yields the earlier models that an operator may have copied to make the given model
+// file. It yields each model that cannot be compared with the file, because the log lacks the
+// digest of either one's weights. It yields nothing if no operator supplied the file, or if the
+// file's origin is known.
 func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 	return func(yield func(*ancestor) bool) {
 		if file == nil || file.given == nil || file.parent != nil {
@@ -280,13 +283,13 @@ type Training struct {
 	// Rounds lists the contributing rounds in ascending order. The first may be a statistics round.
 	Rounds   []uint64
 	From, To dp.Day         // days on which the first and the last contributing round closed
-	Nodes    map[string]int // for each node, the number of these rounds that it contributed to
+	Nodes    map[string]int // number of contributing rounds, by node name
 	Start    *StartModel    // the initial release or file; nil for a randomly initialised model
 	// Origin is the earlier release or round with the same weights as the job's initial file. It is
 	// nil if none is known.
 	Origin *Origin
-	// Doubtful is true if the job's initial file may or may not be a copy of an earlier model. The
-	// log lacks the digests of some models' weights, so the models cannot be compared.
+	// Doubtful is true if the log cannot show whether the job's initial file is a copy of an
+	// earlier model. This happens when the log lacks the digests needed to compare their weights.
 	Doubtful bool
 }
 
@@ -323,8 +326,8 @@ type Contribution struct {
 // Learnt describes a release that was trained on a given node's data.
 type Learnt struct {
 	*Released
-	// Jobs holds the node's last contributing round in each job, keyed by job name. Several
-	// releases may share this map.
+	// Jobs holds the last round of each job in which the node contributed to this release. It is
+	// keyed by job name. Several releases may share this map.
 	Jobs map[string]Contribution
 }
 
@@ -336,10 +339,10 @@ func (l *Lineage) LearntFrom(node string) []Learnt { return l.Taught(node).Relea
 // data.
 type Taught struct {
 	Releases []Learnt
-	// Doubtful lists the releases that may have been trained on the node's data. Each of them
-	// derives from a model file that an operator supplied, and that file may be a copy of an
-	// earlier model. For these releases, the Jobs field holds the node's contributions to the
-	// earlier models.
+	// Doubtful lists the releases that may have been trained on the node's data. Each derives from
+	// an operator-supplied model file, which may be a copy of an earlier model that the node helped
+	// to train. In each entry, the Jobs field holds the node's contributions to such earlier
+	// models.
 	Doubtful []Learnt
 
 	lineage *Lineage

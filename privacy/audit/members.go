@@ -44,9 +44,9 @@ type CoordinatorApproved struct {
 // CoordinatorRemoved removes a coordinator. Its certificate becomes invalid.
 type CoordinatorRemoved struct{ Name string }
 
-// JobControlled records an action on a job, such as pausing or continuing it. Rounds is the number
-// of rounds that the action adds. Spec is the digest of the job's specification after the action.
-// The digest changes only if the number of rounds changes.
+// JobControlled records an action on a job, such as pausing or continuing it. The Rounds field is
+// the number of rounds that the action adds. The Spec field is the digest of the job's
+// specification after the action. That digest changes only if the number of rounds changes.
 type JobControlled struct {
 	Job, Action string
 	Rounds      uint64
@@ -170,10 +170,11 @@ func (h *history) remove(r *CoordinatorRemoved) error {
 	return nil
 }
 
-// CheckApproval checks the certificates of a machine that is approved as a coordinator. The root
-// must have certified both keys from the join request, and the certificates must be valid at the
-// given time. `chain` certifies the coordinator's identity key (`key`). `issuer` is a constrained
-// CA certificate for issuerKey, the key with which the coordinator issues certificates.
+// CheckApproval checks the certificates of a newly approved coordinator. They must be valid at the
+// given time, and must show that the root certified both keys from the join request:
+//
+//   - `chain` certifies the coordinator's identity key (`key`).
+//   - `issuer` is a constrained CA certificate for the key that issues certificates (`issuerKey`).
 func CheckApproval(
 	root *x509.Certificate, name string, key, issuerKey []byte, chain [][]byte, issuer []byte,
 	now time.Time,

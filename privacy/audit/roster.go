@@ -84,13 +84,13 @@ func (r Roster) Lists(name string, key ed25519.PublicKey) bool {
 	return err == nil && own.Equal(key)
 }
 
-// Verify checks that the roster belongs to the root's federation, and that a majority of its
-// coordinators signed it. Their certificates must have been issued by the root and be valid at the
-// given time.
+// Verify checks that the roster belongs to the root's federation, and that a majority of the listed
+// coordinators signed it. The signers' certificates must have been issued by the root and be valid
+// at the given time.
 //
-// A removed coordinator can still sign a roster that lists only itself. A caller that already has a
-// roster must therefore accept a new one only if it has a higher version, and if a majority of the
-// old roster signed it; see SignedByMajorityOf.
+// This is not enough to replace an older roster, because a removed coordinator can still sign a
+// roster that lists only itself. The caller must also check that the new roster has a higher
+// version, and that a majority of the old roster signed it (see SignedByMajorityOf).
 func (r Roster) Verify(root *x509.Certificate, now time.Time) error {
 	switch {
 	case r.Cluster != root.Subject.CommonName:

@@ -25,20 +25,20 @@ import (
 // DataSettings select a data set and its options. A zero field selects the default. Setting an
 // option that the data set does not support is an error.
 type DataSettings struct {
-	// Name of the data set, one of DataSets. The default is shoppers, or rows if schema or path is
-	// set.
+	// Name of the data set, one of DataSets. The default is "rows" (your own file) if a schema or
+	// path is given, and "shoppers" otherwise.
 	Name string `json:"name,omitempty" yaml:"name"`
 	// Path of the data file, or of the directory that contains a published data set.
 	Path string `json:"path,omitempty" yaml:"path"`
-	// For rows: the file of test rows. By default, a fifth of the rows in path are used for
-	// testing.
+	// For the "rows" data set: the file of test rows. By default, a fifth of the rows in the data
+	// file are used for testing.
 	Test string `json:"test,omitempty" yaml:"test"`
-	// For rows: the schema file, which describes the columns.
+	// For the "rows" data set: the schema file, which describes the columns.
 	Schema string `json:"schema,omitempty" yaml:"schema"`
-	// For rows: the column that identifies each row's owner, for partitions of the kind natural.
-	// The column does not have to be used in the schema.
+	// For the "rows" data set: the column that identifies each row's owner. A "natural" partition
+	// groups the rows by this column. The column does not have to be used in the schema.
 	By string `json:"by,omitempty" yaml:"by"`
-	// For rows: format options that cannot be detected from the file.
+	// For the "rows" data set: format options that cannot be detected from the file.
 	Read data.Options `json:"read,omitzero" yaml:"read"`
 
 	// Length of an example. The default is 80 characters (tinyshakespeare), 192 n-grams (banking77)
@@ -50,14 +50,14 @@ type DataSettings struct {
 	Buckets    int `json:"buckets,omitempty" yaml:"buckets" usual:"65536"`
 	Words      int `json:"words,omitempty" yaml:"words" usual:"2"`
 	Characters int `json:"characters,omitempty" yaml:"characters" usual:"4"`
-	// For online-retail: steps (the default) for sequences of customer and product ids, or items
-	// for product ids only.
+	// For online-retail: the form of the sequences. With "steps" (the default), they hold customer
+	// and product ids. With "items", they hold only product ids.
 	Form string `json:"form,omitempty" yaml:"form"`
-	// For purchases: item (the default) predicts the next line of an invoice, and visit predicts
-	// the first line of the next invoice.
+	// For the "purchases" data set: what to predict. "item" (the default) is the next line of an
+	// invoice, and "visit" is the first line of the next invoice.
 	Next string `json:"next,omitempty" yaml:"next"`
-	// For purchases, questions, loans and trips: evaluate on the validation split, to tune settings
-	// without seeing the test split.
+	// For the data sets "purchases", "questions", "loans" and "trips": evaluate on the validation
+	// split, to tune settings without seeing the test split.
 	Validate bool `json:"validate,omitempty" yaml:"validate"`
 
 	// For fedprox-synthetic: how much the devices' models differ. If path is set, the data is read
@@ -68,13 +68,13 @@ type DataSettings struct {
 	// For fedprox-synthetic: give all devices the same data distribution.
 	IID bool `json:"iid,omitempty" yaml:"iid"`
 	// Number of examples to generate, of which a fifth are used for testing. The default is 2000
-	// for blobs and 20,000 sessions for shop.
+	// for the "blobs" data set, and 20,000 sessions for "shop".
 	Examples int `json:"examples,omitempty" yaml:"examples" usual:"which depends on the data set"`
-	// For blobs: the number of features. The default is 20.
+	// For the "blobs" data set: the number of features. The default is 20.
 	Features int `json:"features,omitempty" yaml:"features" usual:"20"`
-	// For blobs: the number of classes. The default is 10.
+	// For the "blobs" data set: the number of classes. The default is 10.
 	Classes int `json:"classes,omitempty" yaml:"classes" usual:"10"`
-	// For shop: the number of users. The default is 200.
+	// For the "shop" data set: the number of users. The default is 200.
 	Users int `json:"users,omitempty" yaml:"users" usual:"200"`
 
 	// Fraction of the training examples that are given to the server, without labels, instead of to
@@ -89,8 +89,8 @@ func (s DataSettings) At(path string) DataSettings {
 	return s
 }
 
-// AreRows reports whether the settings select tabular data with a schema. It returns false for the
-// default data set ("shoppers"), although that one is tabular too.
+// AreRows reports whether the settings select tabular data with a schema. As an exception, it
+// returns false for the default data set ("shoppers"), which is also tabular.
 func (s DataSettings) AreRows() bool {
 	return s.Schema != "" ||
 		slices.Contains([]string{"questions", "loans", "trips", "purchases", "shop"}, s.Name)

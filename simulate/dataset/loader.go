@@ -68,8 +68,8 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 		return nil, setting.In("data", err)
 	}
 	key := cacheKey{settings: s}
-	// Omit the Public setting from the cache key. It reserves a fraction of the examples for the
-	// server, but only after the data set has been loaded.
+	// Omit the Public setting from the cache key, because it does not affect loading. The examples
+	// that it reserves for the server are set aside afterwards.
 	key.settings.Public = 0
 	if entry.seeded(s) {
 		key.seed = seed

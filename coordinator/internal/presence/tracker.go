@@ -225,8 +225,8 @@ func (p *Tracker) NoteConnection(node string, connected bool) {
 }
 
 // Recent returns the status of each node that this coordinator has seen recently, including whether
-// the node can participate in the given job. It looks back for the duration `within`, but at least
-// for the constant Window.
+// the node can participate in the given job. "Recently" means within the given duration or within
+// the constant Window, whichever is longer.
 func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Statuses {
 	p.mu.Lock()
 	defer p.mu.Unlock()

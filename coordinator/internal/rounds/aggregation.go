@@ -127,12 +127,11 @@ func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
 // updates).
 type roundUpdates struct {
 	sum    *fedavg.Sum
-	digest [32]byte // digest is the digest of sum. It is set when the round's result is stored.
+	digest [32]byte // digest of the `sum` field; set when the round's result is stored
 	// byNode holds the individual updates, sorted by node name. It is set only if the algorithm
 	// needs more than their sum.
 	byNode []fedavg.Named
-	// counted has one entry for each group of a masked round. An entry is true if that group's
-	// updates are included in the sum.
+	// counted[i] is true if the updates of group i of a masked round are included in the sum.
 	counted []bool
 	// steps holds the quantisation step sizes for the next round. They are derived from a masked
 	// round's sums if the job uses the adaptive codec.
@@ -140,7 +139,7 @@ type roundUpdates struct {
 	// underflowPPM is the fraction of the summed update's values that were rounded to zero because
 	// the quantisation grid was too coarse. It is in parts per million.
 	underflowPPM uint32
-	// sets lists the fixed sets whose evaluations are included in sum.
+	// `sets` lists the fixed sets of nodes whose evaluations are included in the round's sum.
 	sets []*choirv1.SetEvaluation
 }
 

@@ -36,9 +36,10 @@ func (n *Notifier) Notify() {
 	}
 }
 
-// ShouldNotify reports whether a change to the replicated state should wake up waiting nodes. These
-// are nodes that are blocked in a poll or in a step of a masked round. It returns false for
-// enrolments and committed batches of updates, which are nearly all changes in a large federation.
+// ShouldNotify reports whether a change to the replicated state should wake up the nodes that are
+// waiting in a poll or in a step of a masked round. It returns false if the change only enrols a
+// node or commits a batch of updates. In a large federation, nearly all changes are of these two
+// kinds.
 func ShouldNotify(old, now *state.State) bool {
 	sameRound := func(a, b *state.Job) bool {
 		return a.Attempts() == b.Attempts() && isCollecting(a) == isCollecting(b) &&

@@ -12,9 +12,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// addShares records in c, for each group of a masked round, the largest fraction of a sum that can
-// come from a single node. It considers the group's sum and the sum of each fixed set in the group.
-// The larger the fraction, the less the sum hides that node's update.
+// addShares measures how well each group of a masked round hides its members' updates. For each
+// group, it records in c the largest fraction of a sum that can come from a single node. A smaller
+// fraction hides the update better. The sums considered are those of the whole group and of each
+// fixed set in it.
 func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	j := s.Jobs[job]
 	if j == nil || !protocol.WeightShares.In(s.Speaks()) {
@@ -37,8 +38,9 @@ func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	}
 }
 
-// shareOf returns the largest fraction of a masked sum that can come from the member with the
-// highest weight. It assumes that the sum also includes the given number of other honest members.
+// shareOf finds the group member with the highest weight, and returns the largest fraction of a
+// masked sum that can come from that member. `honest` is the number of other honest members that
+// the sum is assumed to include.
 //
 // The fraction is reported as unknown if the highest weight exceeds weightCap. That happens only in
 // rounds with an unweighted sum (see family.Tally), where weights do not reflect the nodes' numbers

@@ -7,12 +7,14 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// The embeddings from an encoder share a large common component. It carries no information about
-// the label, but it uses up the clipping norm of DP-SGD. A private job therefore subtracts the
-// (noisy) mean from each embedding, and rescales the result to the original length.
+// The text embeddings from an encoder have a large mean. This mean carries no information about the
+// label, but it takes up much of the gradient norm that DP-SGD allows. A private job therefore
+// subtracts a noisy estimate of the mean from each embedding, and rescales the result to the
+// original length.
 //
-// Only private jobs collect the sums that this mean needs, because an exact sum over few rows would
-// reveal the texts. Other jobs leave these sums at zero and use the embeddings unchanged.
+// Only private jobs sum the embeddings to estimate the mean. In other jobs the sum would have no
+// noise, and an exact sum over few rows would reveal the texts. Those jobs leave the sum at zero
+// and use the embeddings unchanged.
 
 // collectVectors adds the rows' text embeddings to the statistics in `sums`. For each text column
 // with an encoder, it adds the number of embeddings and their sum. The slice has the same layout as
@@ -40,8 +42,9 @@ func (s *Schema) collectVectors(sums []int64, rows []Row) {
 // nearestCentre converts the noisy sum of a column's embeddings to the fixed-point units of
 // Statistics, and stores it in sums[1:]. The count in sums[0] must already be set.
 //
-// The embeddings are unit vectors, so their true mean has a length of at most 1. If the noisy mean
-// is longer, it is mostly noise. The result is then divided by the square of that length.
+// The embeddings are unit vectors, so their true mean has a length of at most 1. A noisy mean that
+// is longer than 1 is mostly noise. In that case, nearestCentre shrinks the sum by dividing it by
+// the mean's squared length.
 func nearestCentre(sums, noised []int64) {
 	all, squares := float64(sums[0])*boundedGrid, 0.
 	for _, v := range noised {

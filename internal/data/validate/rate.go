@@ -1,10 +1,10 @@
 package validate
 
-// RateIncreased reports whether unusual values have become far more frequent. The new rate of
-// unusual values is k out of n. The earlier rate is `known` out of `past`.
+// RateIncreased reports whether unusual values have become far more frequent. The new rate is k/n,
+// and the earlier rate is `known`/`past`.
 //
 // The new rate must be at least twice the earlier rate, and the difference must be statistically
-// significant. The significance test is the one that also detects jumps in a column's scale.
+// significant. Jumps in a column's scale are detected with the same significance test.
 // RateIncreased returns false for impossible counts, such as k > n.
 func RateIncreased(k, n, known, past int64) bool {
 	if k < 1 || k > n || known < 0 || known >= past {

@@ -41,7 +41,7 @@ const (
 const (
 	smallDigits  = 1 // digits for a count of at most maxRows
 	countDigits  = 2 // digits for a count of at most MaxCount
-	sumDigits    = 4 // digits for a fixed-point sum of losses, at most maxRows·maxLoss
+	sumDigits    = 4 // digits for a fixed-point sum of losses, which is at most maxRows × maxLoss
 	squareDigits = 7
 )
 

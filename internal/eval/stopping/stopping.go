@@ -21,9 +21,9 @@ import (
 // Rule holds the early stopping settings from the stop_early section of a job.
 type Rule struct {
 	Patience uint32 // in rounds; 0 disables early stopping
-	// MinGain is the smallest relative gain in a metric that is treated as an improvement rather
-	// than noise, in millionths. If it is 0, any gain in the primary metric is an improvement, and
-	// the loss is ignored. Training then ends Patience rounds after the best round.
+	// MinGain is the smallest relative gain in a metric that counts as an improvement. Its unit is
+	// millionths. A value of 0 means that any gain in the primary metric counts and the loss is
+	// ignored. In that case, training ends when Patience rounds have passed since the best round.
 	MinGain uint32
 }
 
@@ -83,14 +83,16 @@ func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
 }
 
-// stalled reports whether neither the primary metric nor the loss has improved by MinGain over the
-// last Patience rounds.
+// stalled reports whether training has stopped improving. This is the case if neither the primary
+// metric nor the loss has gained MinGain recently. The Patience field sets how many rounds count as
+// recent.
 //
-// Different nodes participate in different rounds, which makes the metrics noisy. The improvement
-// is therefore estimated in two ways, and training continues if either estimate is large enough.
-// The first compares the mean of the last Patience rounds with the mean of the Patience rounds
-// before them. The second adds up the changes from one round to the next, but only where both
-// rounds have the same numbers of nodes and examples.
+// The metrics are noisy, because different nodes participate in different rounds. The gain is
+// therefore estimated in two ways, and training continues if either estimate is large enough:
+//
+//   - Compare the mean of the recent rounds with the mean of equally many rounds before them.
+//   - Add up the changes between consecutive rounds that have the same numbers of nodes and
+//     examples.
 func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
 	n, window := len(curve), int(r.Patience)
 	if n < 2*window {
@@ -140,9 +142,10 @@ func (f metric) signed(p Point) int64 {
 	return v
 }
 
-// start returns the metric's first known value in the learning curve. Early stopping judges the
-// size of an improvement relative to this value. If it used only the latest value, a loss that
-// keeps halving would always seem to improve, and training would never stop.
+// start returns the metric's first known value in the learning curve. Early stopping uses this
+// value as a scale to decide whether an improvement is large enough. The latest value alone would
+// be a poor scale: a loss that keeps halving would always seem to improve, and training would never
+// stop.
 func (f metric) start(curve []Point) int64 {
 	for _, p := range curve {
 		if f.known(p) {

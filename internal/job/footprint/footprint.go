@@ -48,8 +48,8 @@ func Node(a *fedavg.Algorithm, round uint64) int64 {
 	// While a node sends its update, two copies exist at a time: first the quantised update and the
 	// signed payload, then the payload and its encrypted envelope.
 	sending := 2 * s.update
-	// If gradient descent does not train all of the parameters, the model also stays in memory
-	// while the update is sent.
+	// Some models have parameters that are not trained by gradient descent. Such a model stays in
+	// memory while the update is sent.
 	if s.trained < s.model {
 		sending += s.model
 	}
@@ -78,8 +78,8 @@ func trainingBytes(a *fedavg.Algorithm, s sizes) int64 {
 	case native && s.trained > 0:
 		copies += 2 + optimiserState(a)
 		bytes += activationBytes(a)
-		// If some layers are frozen, training still allocates its buffers for the whole network. It
-		// also keeps two extra vectors of the size of the trained parameters.
+		// Training allocates its buffers for the whole network, including any frozen layers. With
+		// frozen layers, it also keeps two extra vectors, each as large as the trained parameters.
 		if frozen > 0 {
 			bytes += int64(2+optimiserState(a))*frozen + 2*s.trained
 		}
@@ -159,10 +159,11 @@ func Coordinator(a *fedavg.Algorithm, p Plan) int64 {
 		// unmasked and converted to integers), and also the total over all groups.
 		adding = 4*sum + s.update
 	}
-	// Estimate the memory for computing the next model from the sum of the updates. The old model's
-	// file, the old model, the new model and its file are needed in that order, but only two at a
-	// time. Memory also holds the sum, two copies of the strategy's state, and two copies of the
-	// approximate model that nodes train from (see package shadow).
+	// Estimate the memory for computing the next model from the sum of the updates. The model takes
+	// four forms in turn: the old file, the old model, the new model and the new file. Only two of
+	// them are in memory at a time. The coordinator also holds the sum, two copies of the
+	// strategy's state, and two copies of the approximate model that nodes train from (see package
+	// shadow).
 	step := sum + 2*s.model + 2*s.state + 3*frozen + robustRuleBytes(a, s, p.Updates)
 	var variants int64
 	// Building the variants needs the model, a copy to prune, the sorted weight magnitudes, a
@@ -183,7 +184,8 @@ func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	// The coordinator holds all updates, one additional encoded payload, and the result. The result
 	// is in float64, so it is twice the size of an update.
 	bytes = int64(updates+1)*s.update + 2*s.update
-	// Add 2 MiB for a working buffer that holds the same block of values from every update.
+	// The updates are combined one block of values at a time. Add 2 MiB for the buffer that holds
+	// the current block of every update.
 	bytes += 2 << 20
 	if needs.Each {
 		bytes += int64(updates) * s.trained
@@ -196,7 +198,7 @@ func robustRuleBytes(a *fedavg.Algorithm, s sizes, updates int) (bytes int64) {
 	if b, ok := a.Rule.(fedavg.Bucketing); ok {
 		bytes += int64(updates/max(b.Size, 1)+1) * s.update
 	}
-	// Some rules keep the previous round's result, in float64.
+	// Some robust aggregation rules keep the previous round's result, in float64.
 	if a.Rule != nil && a.Rule.Needs().Memory {
 		bytes += 2 * s.update
 	}

@@ -50,13 +50,15 @@ func SpecifiesStudent(spec *choirv1.JobSpec) bool {
 	return len(spec.GetStudent()) > 0 && !DisablesStudent(spec)
 }
 
-// studentOnly reports whether models of a family can be distilled into a student but cannot be
-// quantised themselves. This is true of imported tree ensembles, which have no weight matrices.
+// studentOnly reports whether the models of a family can be compressed only by distillation, and
+// not by quantisation. This is true of imported tree ensembles, which have no weight matrices.
 func studentOnly(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
 
 // DistilsOnPublic reports whether a job's student is trained on the public data supplied with the
-// job. That data is used if the coordinators cannot generate synthetic rows. It is also used if the
-// job has no training rounds, because it then has no other purpose.
+// job. This happens in two cases:
+//
+//   - The coordinators cannot generate synthetic rows to train the student on.
+//   - The job has no training rounds, so its public data can only be meant for the student.
 func DistilsOnPublic(spec *choirv1.JobSpec) bool {
 	return len(spec.Public) > 0 && Publishes(spec) && !DisablesStudent(spec) &&
 		(spec.Rounds == 0 || !SynthesisesRows(spec))
@@ -70,9 +72,10 @@ func SynthesisesRows(spec *choirv1.JobSpec) bool {
 }
 
 // SamplesFeatures reports whether the coordinators can generate random inputs for the job's model.
-// The quality gates use such inputs to compare the model with its quantised variants. Unlike
-// SynthesisesRows, it is also true for columns with a pretrained encoder: random vectors are good
-// enough for this comparison, although not for training a student.
+// The quality gates use such inputs to compare the model with its quantised variants.
+//
+// Unlike SynthesisesRows, it accepts text columns that have a pretrained encoder. Random embeddings
+// are good enough to compare variants, but not to train a student.
 func SamplesFeatures(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || schema.Image == nil &&
@@ -85,8 +88,8 @@ func SamplesFeatures(spec *choirv1.JobSpec) bool {
 // with one hidden layer. If the full model reads ids, texts or images, the student is normally the
 // same network at half the width; see Job.Imported for the exceptions.
 //
-// The student inherits the full model's setting for recommending items that a user has already
-// bought. This lets the quality gate compare both models on the same examples.
+// The student recommends items that a user has already bought only if the full model does. This
+// lets the quality gate compare both models on the same examples.
 func (j Job) Student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	s, err := j.student(spec)
 	if s != nil && err == nil && len(s.Layers) > 0 {
@@ -113,8 +116,8 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 	if half := j.halfWidthNetwork(); half != nil {
 		return half, nil
 	}
-	// This recommender predicts from item counts alone and has no network to halve, so its
-	// student uses the schema's default architecture.
+	// The full model is a recommender that predicts from item counts alone. It has no network to
+	// shrink, so the student uses the schema's default architecture.
 	s, err := model.DefaultArchitecture(j.Schema).Spec(j.Schema.Input(), j.Schema.Classes(),
 		j.Schema.Tables()...)
 	return &s, studentError(err)
@@ -140,9 +143,8 @@ func (j Job) studentFor(
 
 func (j Job) buildStudent(spec *choirv1.JobSpec, a model.Architecture) (s model.Spec, err error) {
 	if a.Layers != nil && a.Loss == "" || j.Network.HasWindow() {
-		// Use the full model's loss function in two cases: the student defines layers but no loss,
-		// or the full model predicts an interval. In the second case, the student's own loss is
-		// ignored.
+		// Use the full model's loss function if the student's settings have layers but no loss
+		// function. If the full model predicts an interval, always use its loss function.
 		a.Loss = j.Network.Spec().Loss
 	}
 	if err := a.CheckColumns(j.Schema); err != nil {
@@ -187,8 +189,8 @@ func decodeStudent(b []byte) (a model.Architecture, err error) {
 	return a, nil
 }
 
-// studentError corrects the setting name in an error about a student's architecture. The validation
-// code refers to the job's architecture setting, but the user has to fix the student setting.
+// studentError corrects the setting name in an error about a student's architecture. The original
+// error names the "architecture" setting, but the user has to fix the "student" setting.
 func studentError(err error) error {
 	e := (*setting.Error)(nil)
 	if !errors.As(err, &e) {

@@ -11,9 +11,11 @@ import (
 )
 
 // WorkDigest hashes everything in a task that determines a node's update, except for fields that
-// differ between nodes. In a masked round, each node signs its keys together with this digest. If a
-// coordinator sends one node a different task, that node's check of its peers' signatures fails.
-// The digest is the same whether the task contains the full schema or only its blob ID.
+// differ between nodes. The digest is the same whether the task contains the full schema or only
+// its blob ID.
+//
+// In a masked round, each node signs its public keys together with this digest. A node that was
+// sent a different task from its peers therefore fails to verify their signatures.
 func WorkDigest(t *choirv1.Task) [32]byte {
 	var w canon.Writer
 	w.String("choir/work/v1")
@@ -55,7 +57,8 @@ func WorkDigest(t *choirv1.Task) [32]byte {
 	return sha256.Sum256(w.Buf)
 }
 
-// workOf encodes a specification with its schema's digest in place of the schema.
+// workOf encodes a job specification for WorkDigest. It replaces the schema with the schema's
+// digest.
 func workOf(spec *choirv1.JobSpec) []byte {
 	if spec == nil {
 		return nil

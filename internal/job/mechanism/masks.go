@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// These constants are the values of three settings, one setting per line: Privacy.Updates,
-// Privacy.Cipher and Privacy.Noise. The first value on each line is the default.
+// The three lines below give the possible values of Privacy.Updates, Privacy.Cipher and
+// Privacy.Noise, in that order. The first value on each line is the default.
 const (
 	Plain, Masked         = "plain", "masked"
 	AES, ChaCha20         = "aes", "chacha20"
@@ -81,9 +81,9 @@ func MasksOf(p Privacy) Masks {
 // LeastSum returns the minimum number of updates that a sum must contain before it may be unmasked.
 func (m Masks) LeastSum() int { return m.HideAmong + m.Colluders }
 
-// Part describes whether updates are masked, in the form that capability.Check uses to detect
-// incompatible job settings. The result lists what that choice requires from the rest of the job,
-// and which features it makes possible.
+// Part describes the job's use of secure aggregation to capability.Check, which detects
+// incompatible job settings. The result lists the requirements of masked updates, or the features
+// that unmasked updates allow.
 func (m Masks) Part() capability.Part {
 	if !m.On {
 		return capability.Part{Role: capability.Encoding, Key: "compression", Name: "the unmasked " +

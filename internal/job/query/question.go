@@ -69,12 +69,12 @@ type Measure struct {
 	Percents []float64 `json:"percents,omitempty"` // the percentiles to compute, from 1 to 99
 }
 
-// Zoom requests an extra histogram with finer bins, to estimate a quantile more precisely. Its
-// elements are the index of the histogram to refine, and the lower and upper ends of the range to
-// cover.
+// Zoom requests an extra histogram with finer bins, to estimate a quantile more precisely. Element
+// 0 is the index of the histogram to refine. Elements 1 and 2 are the lower and upper ends of the
+// range to cover.
 //
-// A query has one histogram for each column and group of rows. The index counts all histograms of
-// the query. Zoom is an array rather than a struct to keep the encoded query short.
+// A query has one histogram for each column and group of rows, and all of them are numbered in one
+// sequence. Zoom is an array rather than a struct to keep the encoded query short.
 type Zoom [3]float64
 
 // MaxBytes is the maximum size of an encoded query, which is stored in the log.

@@ -88,9 +88,9 @@ func (t *Terms) String() string {
 	return b.String()
 }
 
-// scoped returns its argument unchanged if the audit log records the job's table, columns and other
-// details (see Terms.Complete). Jobs from before protocol version 3 lack these details, so for them
-// it returns a "not recorded" notice.
+// scoped returns the given text if the audit log records the job's details, such as its table and
+// columns (see Terms.Complete). Otherwise it returns a "not recorded" notice. The details are
+// missing for jobs from before protocol version 3.
 func (t *Terms) scoped(text string) string {
 	if !t.Complete {
 		return notRecordedText
@@ -132,8 +132,8 @@ func join(names []string, separator string) string {
 }
 
 // participants describes which nodes the job selects, how many updates a round waits for, and the
-// minimum cohort. Terms.nodes gives a shorter text with the same facts. Both exist because the
-// shorter text is part of the JSON output (see Change).
+// minimum cohort. The JSON output (see Change) uses a shorter description, from the Terms.nodes
+// method.
 func (t *Terms) participants() string {
 	if t.record == nil || !t.Complete {
 		return t.nodes()

@@ -70,7 +70,8 @@ func RoundOf(m *choirv1.RoundTime) *Round {
 	return r
 }
 
-// Cells returns the table cells for the total duration, the time spent on nodes, and the straggler.
+// Cells returns three table cells: the attempt's total duration, the time spent waiting for nodes,
+// and the slowest node.
 func (r *Round) Cells() (took, nodes, straggler string) {
 	if r == nil {
 		return "", "", ""

@@ -32,11 +32,11 @@ func isScoredOutput(output string) bool {
 // rowScore holds the prediction and the label of one row.
 type rowScore struct {
 	predicted float64 // probability of true, or the predicted number
-	label     float64 // 1 for true, 0 for false, or the number
+	label     float64 // the true label; a boolean label is stored as 1 or 0
 	logLoss   float64 // log loss of the prediction; meaningful only for a boolean or category label
-	// `rank` is the position of the true item among the recommended items, starting at 1. For a
-	// category label, it is 1 if the predicted class is correct. Otherwise it is the constant
-	// `missed`.
+	// `rank` is the position of the true item among the recommended items, starting at 1. A
+	// correctly predicted class has rank 1. A wrong class, or a true item that was not recommended,
+	// has the rank given by the constant `missed`.
 	rank int
 }
 
@@ -106,7 +106,8 @@ func newScorer(s *schemas.Schema) (*scorer, error) {
 	return &scorer{kind: kind, counts: map[string]float64{}}, nil
 }
 
-// reported returns the metrics for the label's kind, plus the calibration ratio if it is enabled.
+// reported returns the metrics to report for this kind of label. If s.calibration is set, they
+// include the ratio of the mean prediction to the mean label.
 func (s *scorer) reported() []metric {
 	if s.calibration {
 		return append(slices.Clip(metricsByKind[s.kind]), ratio)

@@ -73,7 +73,8 @@ func (r *Result) columnsChart() plot.Intervals {
 	const maxShown = 10
 	c := plot.Intervals{Title: "change in " + r.metricTitle() + " when shuffled", Bars: true}
 	for _, column := range r.Importance[:min(len(r.Importance), maxShown)] {
-		// The bar of a column with under 1% of the top importance would be too short to see.
+		// Omit columns with less than 1% of the highest importance, because their bars would be too
+		// short to see.
 		if column.Loss < r.Importance[0].Loss/100 {
 			break
 		}

@@ -34,7 +34,8 @@ type External struct {
 	Types map[string]string `json:"types,omitempty"`
 	// Layers holds the model's layers, if the trainer could express them as choir layers.
 	Layers []nn.LayerSpec `json:"layers,omitempty"`
-	Graph  []byte         `json:"onnx,omitempty"` // ONNX file that takes the tensors as inputs
+	// ONNX graph of the model, with the model's tensors as graph inputs
+	Graph []byte `json:"onnx,omitempty"`
 
 	// Predict requests predictions from the trainer. A node sets it for a model that it serves.
 	Predict func(x, out []float32) error `json:"-"`
@@ -48,8 +49,8 @@ type External struct {
 // partition classifies the tensors as frozen, personal (trained by each node for itself) or trained
 // by the federation. It returns the values of the tensors that the federation trains.
 //
-// `personal` and `frozen` hold patterns for tensor names. A tensor listed in `untrained` is also
-// frozen, unless it matches a pattern in `personal`.
+// The last two arguments hold name patterns for the personal and the frozen tensors. The tensors in
+// the `untrained` set are frozen too, unless they are personal.
 func (e *External) partition(
 	all []safetensors.Tensor, tied tiedTensors, untrained map[string]bool, personal, frozen []string,
 ) (params []float32, err error) {

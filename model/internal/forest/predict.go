@@ -43,10 +43,12 @@ type treeGroup struct {
 
 // workspace is the scratch memory for one prediction.
 type workspace struct {
-	// keys holds the input row, converted to integers that sort in the same order (see SortKey).
-	// Entry 0 is the smallest int32. Each input then has two entries: a split reads the first if it
-	// sends missing values left, and the second if it sends them right. Both entries normally hold
-	// the input's value. For a missing input, they hold the smallest and the largest int32.
+	// `keys` holds the input row, converted to integers that sort in the same order (see SortKey).
+	// Entry 0 is always the smallest int32. It is followed by two entries for each input, which
+	// normally both hold the input's value.
+	//
+	// If the input is missing, its first entry is the smallest int32 and its second is the largest.
+	// A split reads the first entry to send missing values left, or the second to send them right.
 	keys []int32
 	sums []float64
 }
@@ -135,7 +137,7 @@ func walk(nodes []node, keys []int32, at *[lanes]uint32, depth int32) {
 	}
 	for range depth {
 		if step(0)|step(1)|step(2)|step(3)|step(4)|step(5)|step(6)|step(7) == 0 {
-			return // Only leaves have a `key` field of 0, so every tree has reached a leaf.
+			return // Every tree has reached a leaf, because only leaves have a `key` field of 0.
 		}
 	}
 }

@@ -23,9 +23,9 @@ var (
 // would be served as 0.503.
 //
 // The outputs are treated as probabilities if their computed bounds (outputBounds) lie between 0
-// and 1. The bounds can be too wide if the network has an exponential or a division, so such a
-// network is judged by running it on synthetic rows. Synthetic rows are also used to check whether
-// several outputs add up to 1.
+// and 1. If the network has an exponential or a division, these bounds can be too wide. withLogits
+// then checks the range by running the network on synthetic rows. It also uses synthetic rows to
+// check whether several outputs add up to 1.
 func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 	if r.Removed != "" || r.outputBounds == nil {
 		return r, nil
@@ -84,10 +84,10 @@ func (r Result) probe(t *schemas.Statistics) (inUnit, sumToOne bool, err error) 
 	return inUnit, sumToOne && finite, nil
 }
 
-// withLogarithms appends layers that take the logarithms of the network's n output probabilities,
-// so that a later softmax restores the probabilities. If n is 1, the probability is converted to a
-// logit instead. If n is 2 and the label is boolean, only the probability of true is kept and
-// converted to a logit.
+// withLogarithms appends layers that convert the network's n output probabilities to logits. With
+// several classes, it takes their logarithms, which a later softmax turns back into probabilities.
+// A single probability goes through the logit function instead. If a boolean label has two outputs,
+// only the probability of true is kept and converted.
 func (r Result) withLogarithms(n int, boolean bool) Result {
 	const minProbability = 0x1p-40 // keeps the logarithm of 0 finite
 	r.Spec.Layers, r.Params = slices.Clone(r.Spec.Layers), slices.Clone(r.Params)

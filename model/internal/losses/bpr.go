@@ -7,9 +7,9 @@ import (
 	"choir.example/model/internal/flat"
 )
 
-// rankingLoss is the common part of losses that rank items: at every position the first output is
-// the score of the chosen item, and the others are scores of randomly drawn items. There are no
-// targets.
+// rankingLoss holds the fields shared by the losses that rank items. These losses need no labels.
+// At each position, the model's first output is the score of the item that the user chose. The
+// other outputs are the scores of randomly drawn items.
 type rankingLoss struct{ positions, scores int }
 
 func newRanking(shape []int) (rankingLoss, error) {

@@ -26,13 +26,14 @@ type norm struct {
 	// outer is the number of parts of an example that are normalised separately. It is 1 for group
 	// norm, and the number of positions (pixels or time steps) for layer norm.
 	outer int
-	// Each separately normalised part is processed as a matrix of rows × width values. A matrix row
-	// holds all channels of one or more positions.
+	// The values that are normalised in one pass (an example, or one position for layer norm) are
+	// treated as a matrix. `rows` and `width` are its dimensions. A matrix row holds all channels
+	// of one or more positions.
 	rows     int
 	width    int
 	channels int
 	groups   int
-	// positions is the number of pixels or time steps in each separately normalised part.
+	// `positions` is the number of pixels or time steps that are normalised together.
 	positions int
 }
 
@@ -136,8 +137,8 @@ func (n *norm) normalise(hat, inverse, x, tiles, sums []float32) {
 	}
 }
 
-// reduceGroups replaces each channel's value in v with the sum of all values in the channel's
-// group. If the callback `of` is not nil, its result for that sum is stored instead.
+// reduceGroups sums the values in v over each group of channels, and overwrites every value in the
+// group with that sum. The optional callback transforms each sum before it is stored.
 func (n *norm) reduceGroups(v []float32, of func(group int, sum float32) float32) {
 	size := n.channels / n.groups
 	for g := range n.groups {
@@ -190,9 +191,9 @@ func (n *norm) backward(p *pass) {
 	p.biasGrad(0, 2*c, totals, 1)
 }
 
-// backwardInput computes the input gradient for one separately normalised part of an example. The
-// first half of `sums` holds each channel's sum of output gradient × normalised value. The second
-// half holds each channel's sum of the output gradient.
+// backwardInput computes the input gradient for a whole example (group norm) or for one position
+// (layer norm). The `sums` argument holds two sums for each channel. Its first half holds the sums
+// of (output gradient × normalised value). Its second half holds the sums of the output gradient.
 func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 	c, size, perGroup := n.channels, n.groupSize(), float32(n.positions*n.channels/n.groups)
 	fromDout, fromHat, constant := p.work[:n.width], p.work[n.width:][:n.width],
@@ -220,8 +221,8 @@ func (n *norm) backwardInput(p *pass, part int, sums, inverse []float32) {
 	}
 }
 
-// onnx exports the layer. ONNX opset 13 has neither group norm nor layer norm, so it reshapes the
-// input to groups × values and applies InstanceNormalization.
+// onnx exports the layer. ONNX opset 13 has neither group norm nor layer norm. The exported graph
+// therefore reshapes the input to one row per group of channels, and applies InstanceNormalization.
 func (n *norm) onnx(g *onnx.Graph, in []onnx.Value) onnx.Value {
 	switch v := in[0]; {
 	case n.positions == 1: // normalise only over the channels of each position

@@ -2,14 +2,16 @@ package trees
 
 import "math/bits"
 
-// Histograms are used only to choose splits, so they need less precision than the leaf sums.
-// histogramShift is the number of low bits that they drop. A histogram cell packs the gradient and
-// the Hessian into one int64, with the Hessian in the low bits, so one addition updates both.
+// Histograms are used only to choose splits, so their values can drop some low bits. histogramShift
+// is the number of bits dropped.
+//
+// A histogram cell is one int64, with the gradient in the high bits and the Hessian in the low
+// bits. One addition therefore updates both.
 const (
 	histogramShift = 4
-	// packedBlocks is the number of row blocks (2^18 rows in total) that can be added to the int64
-	// histogram cells without overflow. The cells must then be moved to the update vector and
-	// cleared.
+	// packedBlocks is the number of row blocks that can be added to the int64 histogram cells
+	// without overflow. It corresponds to 2^18 rows. After that many blocks, the sums must be moved
+	// to the update vector and the cells cleared.
 	packedBlocks = 1 << 18 / blockRows
 )
 
@@ -54,8 +56,8 @@ type stepAccumulator struct {
 	p      stepPlan
 	vector []int32
 	d      digits
-	// packed is the number of row blocks that are summed in the workspace's histograms but not yet
-	// moved to the update vector.
+	// `packed` counts the row blocks that have been added to the workspace's histograms since the
+	// histograms were last moved to the update vector.
 	packed int
 }
 
@@ -137,9 +139,9 @@ func (w *workspace) begin(m *paramView, p stepPlan) {
 	}
 }
 
-// holdOut excludes from tree fitting the rows that are held out to calibrate a prediction interval.
-// It adds their gradients and Hessians to separate sums at the end of w.leaves, and then zeroes
-// them in w.derivatives.
+// holdOut excludes some rows from tree fitting, so that they can calibrate a prediction interval.
+// held[i] is true if row i is excluded. The gradients and Hessians of these rows are added to
+// separate sums at the end of w.leaves, and are then zeroed in w.derivatives.
 func (w *workspace) holdOut(outputs int, held []bool) {
 	sums := w.leaves[len(w.leaves)-2*outputs:]
 	for i, d := range w.derivatives {
@@ -162,9 +164,9 @@ func (w *workspace) addLeaves(outputs int, leafOf []uint8) {
 	}
 }
 
-// pack packs each gradient and Hessian in w.derivatives into one integer in w.pairs. It may
-// overwrite w.derivatives. It returns the sum of the squared gradients as a fractional part and an
-// integer part.
+// pack combines each gradient in w.derivatives with its Hessian into one integer, and stores that
+// integer in w.pairs. It may overwrite w.derivatives. It returns the sum of the squared gradients,
+// split into a fractional part and an integer part.
 func (w *workspace) pack(e *Ensemble, p stepPlan, rows int) (fractions, wholes int64) {
 	w.pairs = resize(w.pairs, e.splitGradients*rows)
 	all, hessianBits, u := w.derivatives, e.hessianBits(), e.units

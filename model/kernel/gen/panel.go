@@ -26,10 +26,12 @@ func (g *generator) panelTiles() {
 	fmt.Fprint(&g.tables, "}\n")
 }
 
-// panelTile emits a matrix product kernel that requires contiguous memory for the right matrix and
-// for each row of the left matrix. The kernel sums in the same order as the general kernel. It
-// prefetches its output rows, and also one vector from its `ahead` pointer for each row of the
-// right matrix.
+// panelTile emits a matrix product kernel for contiguous data. The right matrix must be contiguous
+// in memory, and so must each row of the left matrix. The kernel sums in the same order as the
+// general matrix product kernel.
+//
+// The kernel prefetches its output rows. For each row of the right matrix, it also prefetches one
+// vector through its pointer argument `ahead`.
 func (g *generator) panelTile(name string, t tile) {
 	const unroll, line = 4, 64
 	g.begin(name, panelSignature, fmt.Sprintf("computes %d rows of a panel.", t.rows))

@@ -35,7 +35,7 @@ type Eraser struct {
 
 	delays atomic.Int32
 
-	mu sync.Mutex // mu is locked while rows are being deleted. It also guards swept.
+	mu sync.Mutex // held while rows are being deleted; also guards the `swept` field
 	// swept is the time at which the last call to Sweep started, or zero before the first call.
 	// Sweep uses it to measure the node's uptime since that call.
 	swept time.Time
@@ -46,8 +46,8 @@ func (r *Eraser) Show(ctx context.Context, id string) (*store.Owned, error) {
 	return r.show(r.Tables.FindOwner(ctx, id, true))
 }
 
-// show adds to `found`, the result of searching the node's tables for a customer. It adds the data
-// that the node keeps outside its tables, such as cached predictions.
+// show completes the result of a search for a customer in the node's tables (`found`). It adds the
+// data that the node keeps outside its tables, such as cached predictions.
 func (r *Eraser) show(found *store.Owned, err error) (*store.Owned, error) {
 	if err != nil {
 		return nil, err
@@ -97,9 +97,8 @@ func (r *Eraser) erase(
 	if err != nil {
 		return nil, fmt.Errorf("no row was erased: %w", err)
 	}
-	// Destroy the data that was computed from the rows before destroying the rows themselves. After
-	// a crash, the node resumes only the erasure of rows, so the opposite order could leave derived
-	// data behind.
+	// Destroy the data derived from the rows first, and the rows second. After a crash, the node
+	// resumes only the erasure of rows, so the opposite order could leave derived data behind.
 	if found.Count() > 0 || found.Err() != nil {
 		resume, err := r.DropState()
 		defer resume()
@@ -162,9 +161,9 @@ func (r *Eraser) dropPersonal() (resume func(), err error) {
 	return r.DropPersonal()
 }
 
-// change calls `do`, which modifies the tables, while the node continues to serve predictions. If
-// `erased` is not nil, change also deletes the cached predictions of the customer that it
-// identifies.
+// change modifies the tables by calling the function `do`. The node continues to serve predictions
+// meanwhile. If the `erased` argument identifies a customer, change also deletes that customer's
+// cached predictions.
 func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	if r.Server == nil {
 		return do()
@@ -172,8 +171,8 @@ func (r *Eraser) change(erased *store.Owned, do func() error) error {
 	return r.Server.Forget(erased, do)
 }
 
-// Sweep hides or destroys the rows whose retention period has passed. It ignores the caller's value
-// of `how.Ran`, and uses the node's uptime since the previous call instead.
+// Sweep hides or destroys the rows whose retention period has passed. It overwrites the Ran field
+// of its options with the time that the node has been running since the previous call.
 func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -224,9 +223,9 @@ func (r *Eraser) Expiries() []store.Expiry {
 const (
 	sweepInterval      = time.Hour
 	clockCheckInterval = time.Minute // how often to check whether the clock has jumped
-	// maxSweepDelay is the longest time between two checks for expired rows. Deleting rows forces
-	// the node to restart its work on the current round, so the deletion waits for the round to
-	// end, up to this limit.
+	// maxSweepDelay is the longest time between two checks for expired rows. A check normally waits
+	// for the current round to end, because deleting rows makes the node restart its work on that
+	// round.
 	maxSweepDelay = 6 * time.Hour
 )
 
@@ -237,9 +236,9 @@ func (r *Eraser) Delay() (done func()) {
 	return func() { r.delays.Add(-1) }
 }
 
-// Start removes expired rows once before it returns, so that nothing uses them. It then repeats
-// this in the background, every hour and whenever the clock jumps, until ctx is done or stop is
-// called.
+// Start removes expired rows before it returns, so that nothing uses them. It then keeps removing
+// them in the background, every hour and whenever the clock jumps. To end the background work,
+// cancel ctx or call the returned function.
 func (r *Eraser) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	// Record when expired rows were last removed, on both the monotonic clock and the node's clock.

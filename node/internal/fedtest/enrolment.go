@@ -46,9 +46,9 @@ func (r *registrar) Enrol(
 
 func (p *Federation) Registrar(name string) *registrar { return p.LosingRegistrar(name, 0) }
 
-// LosingRegistrar starts a mock enrolment service that drops its first `lose` responses. Use this
-// function instead of setting the Lose field on a running service, which would be a data race if a
-// node is already calling it.
+// LosingRegistrar starts a mock enrolment service that drops its first responses. The `lose`
+// argument is the number to drop. Setting the Lose field of a running service instead would be a
+// data race if a node were already calling the service.
 func (p *Federation) LosingRegistrar(name string, lose int) *registrar {
 	r := &registrar{p: p, Keys: map[string][]byte{}, Lose: lose}
 	p.Coordinator(name, &Service{OnEnrol: r.Enrol})

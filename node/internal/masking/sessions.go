@@ -49,8 +49,8 @@ type Deps struct {
 	// Step is called at the start of each protocol step, before the session does any work for that
 	// step. If it returns an error, the session ends.
 	Step func(*choirv1.RoundKey, choirv1.Step) error
-	// Masked is called when the coordinators search for a faulty node by requesting a masked vector
-	// of zeros. It receives that vector before the node signs it.
+	// Masked is called with a masked vector of zeros, before the node signs that vector. The
+	// coordinators request such vectors when they search for a faulty node.
 	Masked func([]byte)
 	// Ended is called with the reason why a session ended. The reason is nil if the node's update
 	// is in the round's sum. Ended returns a message that tells the coordinators that the node has
@@ -65,9 +65,10 @@ type Deps struct {
 // but only one goroutine at a time may call Claim, Admit and Begin.
 type Sessions struct {
 	deps Deps
-	// spawn runs a session in a new goroutine. Start sets it.
+	// spawn runs a session in a new goroutine. The Start method sets this field.
 	spawn func(s *session, steps func(context.Context) error)
-	// spawnSetup runs the key exchange for a future round in a new goroutine. Start sets it.
+	// spawnSetup runs the key exchange for a future round in a new goroutine. The Start method sets
+	// this field.
 	spawnSetup func(a *nextSetup, steps func(context.Context) error)
 	// claimed is the key exchange that was performed in advance for the current task, or nil.
 	// Sessions.Claim sets this field, and Sessions.Begin passes it to the new session.
@@ -80,15 +81,16 @@ type Sessions struct {
 	// setups holds the key exchanges that were started for a future masked round and are not in use
 	// yet, keyed by job name.
 	setups map[string]*nextSetup
-	// changed holds the jobs for which the node has stopped exchanging keys in advance. That
-	// happens if the values that the node announces (its weight, and whether it evaluated the
-	// model) change between rounds. Each job's name maps to the values of its latest round. See
+	// `changed` holds the jobs for which the node no longer exchanges keys ahead of a round. A job
+	// is added if the node's announcement (its weight, and whether it evaluated the model) changes
+	// between rounds. The map holds each job's latest announcement, keyed by job name. See
 	// isStable.
 	changed map[string]announcement
 	// waiting is the upload queue. It holds the tasks whose masked payloads are ready, at most one
 	// per job.
 	waiting []*choirv1.Task
-	// declines holds the messages queued by Decline that no coordinator has acknowledged yet.
+	// `declines` holds the messages that tell the coordinators that the node has left an attempt.
+	// The Decline method adds them, and they stay here until a coordinator acknowledges them.
 	declines []*choirv1.Decline
 	wake     func() // cancels the node's current poll; see OnPending
 }
@@ -99,9 +101,9 @@ func New(deps Deps) *Sessions {
 		setups: map[string]*nextSetup{}, changed: map[string]announcement{}, wake: func() {}}
 }
 
-// Start allows sessions to run until ctx is done or the returned function is called. That function
-// waits for all sessions to end. Start also resumes the sessions that a restart interrupted after
-// they had saved their secret shares for unmasking.
+// Start allows sessions to run. It also resumes sessions from before a restart, if they had already
+// saved their secret shares for unmasking. To end all sessions, cancel ctx or call the returned
+// function, which waits until they have ended.
 func (all *Sessions) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -147,7 +149,7 @@ var errReplaced = errors.New("a later attempt has started")
 
 // Admit returns an error if the node may not start a session for the given attempt. If the job
 // still has a session for an earlier attempt, Admit ends that session and erases its saved secret
-// shares. This prevents the shares from being used to unmask a second sum of the same round.
+// shares. Otherwise the old shares could be used to unmask a second sum in the same round.
 func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	var old *session
 	var running int
@@ -184,16 +186,17 @@ type Round struct {
 	Job     string `json:"job"`
 	Round   uint64 `json:"round"`
 	Attempt uint32 `json:"attempt"`
-	Step    string `json:"step"` // keys, shares, input, confirm, unmask or probe
+	// protocol step: "keys", "shares", "input", "confirm", "unmask" or "probe"
+	Step string `json:"step"`
 	// Among is the number of nodes whose masks hide the update, including this node. It is 0 until
 	// the node has exchanged secret shares with its group. It is also 0 after a restart.
 	Among int `json:"among,omitempty"`
 	// Threshold is the minimum number of updates that a sum must contain to be unmasked. It is 0 if
 	// the `Among` field is 0.
 	Threshold int `json:"threshold,omitempty"`
-	// Share is the largest fraction that this node could contribute to the total weight of an
-	// unmasked sum. The total excludes the weight of colluders. Share is 0 if the `Among` field is
-	// 0.
+	// Share is the largest fraction of a sum's total weight that could come from this node. The
+	// weight of colluders does not count towards the total. Share is 0 whenever the `Among` field
+	// is 0.
 	Share float64 `json:"share,omitempty"`
 }
 

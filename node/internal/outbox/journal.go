@@ -42,7 +42,7 @@ type Journal struct {
 	// file is nil if a write failed, such as on a full disk, and left the file incomplete. The next
 	// write then rewrites the whole file.
 	file  *os.File
-	lines int // number of lines in file
+	lines int // number of lines in the journal file
 }
 
 func openJournal(dir string) (*Journal, error) {
@@ -216,9 +216,9 @@ func (j *Journal) writeOutcome(s Sent) error {
 	return nil
 }
 
-// settle records whether a masked update was included in its round's sum, and reports whether the
-// recorded outcome changed. It applies only to an update that already has a receipt. A later call
-// with the same outcome can add a reason.
+// settle records a masked update's outcome, which is whether the update was included in its round's
+// sum. It reports whether the recorded outcome changed. It ignores an update that has no receipt
+// yet. Calling settle again with the same outcome can add a reason.
 func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (changed bool, _ error) {
 	j.settling.Lock()
 	defer j.settling.Unlock()
@@ -247,10 +247,11 @@ func (j *Journal) Received() (keys []*choirv1.RoundKey) {
 	return keys
 }
 
-// LatestMasked looks at the latest update of each job. If that update is masked and has the given
-// outcome, its attempt is included in the result. The node uses the result to tell the coordinators
-// which attempts it declines. Older attempts are omitted, because the coordinators remember only
-// one declined attempt per job, and an older one would overwrite the latest.
+// LatestMasked returns the attempt of each job's latest update, if that update is masked and has
+// the given outcome. The node uses the result to tell the coordinators which attempts it declines.
+//
+// Older attempts are omitted because the coordinators remember only one declined attempt per job.
+// An older attempt would overwrite the latest.
 func (j *Journal) LatestMasked(outcome string) (keys []*choirv1.RoundKey) {
 	seen := map[string]bool{}
 	for _, s := range slices.Backward(j.All()) {
@@ -306,9 +307,9 @@ func (j *Journal) find(job string, round uint64, attempt uint32, update string) 
 	return j.sent[i], true
 }
 
-// Finished returns each job's last attempt in which the node's update got a receipt or a refusal,
-// oldest first. It ignores updates that were sent before the federation was created (`founded`),
-// because they belong to a different federation.
+// Finished returns the last finished attempt of each job, oldest first. An attempt is finished once
+// the node's update has got a receipt or a refusal. Updates sent before the federation was created
+// (`founded`) are ignored, because they belong to a different federation.
 func (j *Journal) Finished(founded time.Time) (keys []*choirv1.RoundKey) {
 	for _, s := range j.All() {
 		if s.Outcome != OutcomePending && s.Time.After(founded) {

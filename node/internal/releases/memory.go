@@ -28,9 +28,9 @@ import (
 
 type size = acceptance.Size
 
-// sizeOf returns the memory that is needed to load the model in a file, and to serve it. Loading
-// first holds the decoded model and the file, and then the decoded model and one predictor. The
-// memory for loading is the larger of these two amounts.
+// sizeOf returns the memory needed to serve the model in a file, and the peak memory needed to load
+// it. During loading, the decoded model is in memory first with the file, and then with one
+// predictor.
 func sizeOf(file []byte) (size, error) {
 	m, err := model.MemoryOf(file)
 	predictor := m.Predictor + m.Workspace
@@ -59,8 +59,8 @@ func estimateSize(rel *audit.Released, v *audit.Variant) size {
 func (f *Follower) pool() *examples.Pool { return f.Evaluator.Examples }
 
 // memoryNeeded returns the memory needed to load a release of size s for the named model, while all
-// current models are still served. If `successor` is true, the result is also enough to serve the
-// new release while loading another of the same size.
+// current models are still served. If `successor` is true, the result also leaves room to load the
+// model's following release, which is assumed to have the same size.
 func (f *Follower) memoryNeeded(model string, s size, successor bool) int64 {
 	own, others := f.pool().Served(model)
 	if successor {
@@ -76,8 +76,9 @@ func (f *Follower) fits(model string, s size, successor bool) bool {
 // errTooLarge indicates that a variant does not fit in the node's memory.
 var errTooLarge = errors.New("the release does not fit in the node's memory")
 
-// tryVariants calls `take` with the preferred variant of a release. If that returns errTooLarge,
-// tryVariants tries the smaller variants, from largest to smallest.
+// tryVariants finds a variant of a release that fits in memory. It first passes the preferred
+// variant to the callback `take`. While the callback returns errTooLarge, it tries the smaller
+// variants, from largest to smallest.
 //
 // Every variant except the smallest must leave enough free memory to load the next release as well.
 // Without this rule, the node would switch between variants with every release.
@@ -220,13 +221,13 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 	}
 }
 
-// countCandidate prevents the node's memory accounting from revealing whether the node accepts a
-// new release. It records the size of the old or the new release, whichever is larger. That size
-// stays recorded even if the node then serves the smaller one. Call it before evaluating the new
-// release.
+// countCandidate updates the node's memory accounting before a new release is evaluated. The
+// accounting must not reveal whether the node accepts that release. countCandidate therefore
+// records the larger of the old and the new release's sizes, whichever release the node goes on to
+// serve.
 //
-// This is needed only if the node's rows are privacy-protected and a release is already in use.
-// Otherwise countCandidate does nothing and returns false.
+// It does nothing and returns false if the node has no protected rows, or serves no release of the
+// model yet.
 func (f *Follower) countCandidate(name string, s size) (hidden bool) {
 	own, _ := f.pool().Served(name)
 	if own == 0 || !f.Trainer.ProtectsRows() {
@@ -245,9 +246,10 @@ func (f *Follower) count(name string, s size) {
 }
 
 // countServed records the actual memory usage of a model's served release. A size of zero means
-// that no release is served. Do not call it if the served release must be kept secret from the
-// coordinators. If the model's memory usage has decreased, countServed retries other models'
-// releases that were too large.
+// that no release is served. If the usage has decreased, the node retries the releases of other
+// models that did not fit in memory.
+//
+// Do not call countServed if the served release must be kept secret from the coordinators.
 func (f *Follower) countServed(name string, s size) {
 	was, _ := f.pool().Served(name)
 	f.count(name, s)
@@ -289,19 +291,20 @@ func (f *Follower) retryFallbacks(except string) {
 	}
 }
 
-// isFallback reports whether serving the given variant implies that the preferred variant did not
-// fit in memory. It returns false for the configured variant. It also returns false for int8 or
-// float32 if variantOf could have chosen it as a substitute for an unpublished variant.
+// isFallback reports whether the node would serve the given variant only for lack of memory. This
+// is false for the variant that the node is configured to serve. It is also false for a variant
+// (int8 or float32) that variantOf may choose when the configured one is not published.
 func (f *Follower) isFallback(variant string) bool {
 	return variant != f.Variant && variant != model.VariantFloat32 &&
 		(variant != model.VariantInt8 || f.Variant == model.VariantFloat32)
 }
 
-// countHidden restores the memory accounting at startup. It handles the models whose served release
-// must be kept secret from the coordinators (see isHidden). For each such model, it records the
-// size of the largest release that the node might be serving. If that size exceeds the memory
-// limit, it removes the saved release. The node then downloads the model again when the
-// coordinators next announce it.
+// countHidden restores the memory accounting at startup, for each model whose served release is
+// kept secret from the coordinators (see isHidden). It records the size of the largest release that
+// the node might be serving.
+//
+// If that size exceeds the memory limit, countHidden removes the saved release instead. The node
+// downloads the model again when the coordinators next announce it.
 func (f *Follower) countHidden() {
 	largest := f.Evaluator.Largest()
 	for _, name := range slices.SortedFunc(maps.Keys(largest), func(a, b string) int {
@@ -318,8 +321,9 @@ func (f *Follower) countHidden() {
 	}
 }
 
-// forgetHidden removes a model's saved release and the record of any rejected release. Afterwards,
-// the node's requests cannot reveal which release it had chosen to serve.
+// forgetHidden makes the node forget which release of a model it chose to serve, so that its
+// requests cannot reveal the choice. It removes the saved release and the record of any rejected
+// release.
 func (f *Follower) forgetHidden(name string) {
 	f.Log.Warn("cannot use the saved release; downloading it again",
 		"model", name, "error", errTooLarge)

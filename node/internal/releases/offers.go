@@ -81,12 +81,12 @@ func (o *offers) onChange(f func()) {
 	o.cancelPoll = f
 }
 
-// update queues the new releases that a poll reply announces. `named` holds the model versions that
-// the node reported in the poll.
+// update queues the new releases that a poll reply announces. The `named` argument holds the model
+// versions that the node reported in the poll.
 //
-// A release that is due for a retry is dropped if the coordinators no longer announce it. If the
-// roster has changed, the remaining failed releases are retried without further backoff, because
-// the new roster may allow them to be verified.
+// A release that is due for a retry is dropped if the coordinators no longer announce it. A change
+// of roster ends the backoff of the other failed releases, because the new roster may let the node
+// verify them.
 func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -191,8 +191,8 @@ func (o *offers) repeat(ref *choirv1.ReleaseRef) {
 	}
 }
 
-// isRepeated reports whether the node already serves the release, and has queued it again to try
-// the preferred variant (see offers.repeat).
+// isRepeated reports whether a release is queued to be installed a second time. The node does this
+// to replace a smaller variant with the preferred one (see offers.repeat).
 func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -25,9 +25,9 @@ type Prefetch struct {
 	MaxSize int
 	Written int // bytes already on disk
 	Omit    int // Omit is the number of bytes at the end of the blob that need not be downloaded.
-	// Progress, if not nil, is called after each chunk. `more` is the size of the chunk. `total` is
-	// normally 0, but if Size was unknown, the first call sets it to the number of bytes to
-	// download.
+	// Progress, if not nil, is called after each chunk with the size of that chunk (`more`). If the
+	// blob's size was unknown, the first call also receives the number of bytes to download
+	// (`total`). In all other calls, `total` is 0.
 	Progress func(more, total int)
 
 	route   route

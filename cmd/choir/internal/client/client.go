@@ -105,18 +105,17 @@ func (a *failoverConn) tryAll(ctx context.Context, f func(conn *grpc.ClientConn)
 }
 
 // tryFrom calls f with a connection to each coordinator in turn, until one of them handles the
-// call. It starts at connection attempt number i, so that a caller can resume after a failure.
-// `failed` holds the errors of the earlier attempts. tryFrom returns the number of the attempt that
-// got a response.
+// call. It returns the number of the connection attempt that got a response. To resume after a
+// failure, pass the number of the next attempt (i) and the errors so far (`failed`).
 func (a *failoverConn) tryFrom(
 	ctx context.Context, i int, failed unavailableError, f func(conn *grpc.ClientConn) error,
 ) (int, error) {
 	for ; i < 2*len(a.f.Addresses); i++ {
 		address, waitLonger, due := a.f.addressForAttempt(i)
 		if !due || i >= len(a.f.Addresses) && isServerError(failed) {
-			// The first pass over the addresses skips those that are known to be unresponsive, and
-			// the second pass retries only those. The second pass is unnecessary once a coordinator
-			// has responded, even with an error.
+			// The loop passes over the addresses twice. The first pass skips addresses that are
+			// known to be unresponsive, and the second pass tries only those. Skip the second pass
+			// if a coordinator has responded, even with an error.
 			continue
 		}
 		conn, err := a.connect(ctx, address, waitLonger)

@@ -29,7 +29,7 @@ func (f Files) Put(
 	}
 	meter := cli.NewMeter(t.Err, "encoding texts")
 	defer meter.Finish()
-	var mu sync.Mutex // guards truncated, done and meter
+	var mu sync.Mutex // guards the variables `truncated`, `done` and `meter`
 	done := 0
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))

@@ -39,9 +39,9 @@ func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	}
 	for _, u := range rows.unmatched {
 		// Without --answers, warn about every mismatch between the model's categories and the
-		// schema's. With --answers, warn only about categories that the model has and the schema
-		// lacks. No validation row uses these categories, so comparing predictions cannot check
-		// them.
+		// schema's. With --answers, the predictions are compared below, so most warnings are
+		// unnecessary. Still warn about categories that only the model has, because no validation
+		// row can test them.
 		if s.Answers == "" || u.Model != nil {
 			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
 		}
@@ -96,10 +96,10 @@ func (s Source) parityConfig(m *model.Model, rows table) (cfg parity.Config, err
 	return cfg, err
 }
 
-// inferCodes finds the category columns that the model reads as numeric values, such as a store
-// number. The model reads other categories as positions in a list. inferCodes chooses the columns
-// that best reproduce the original model's predictions (--answers). It returns the model imported
-// with that choice, and the chosen columns.
+// inferCodes finds the category columns whose values the model reads as numbers, such as a store
+// number. (Normally, a model reads a category's position in a list.) It picks the set of columns
+// that best reproduces the original model's predictions from --answers. It returns the model,
+// imported again with that choice, and the chosen columns.
 func (s Source) inferCodes(
 	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
 ) (_ *model.Model, codes []string) {
@@ -108,7 +108,7 @@ func (s Source) inferCodes(
 	}
 	cfg, err := s.parityConfig(m, rows)
 	if err != nil {
-		// The error is ignored here, because checkParity gets it again later and reports it.
+		// Ignore the error. checkParity later makes the same call and reports the error.
 		return m, nil
 	}
 	m, codes = parity.InferCodes(cfg, from, importer(path))
@@ -120,8 +120,8 @@ func (s Source) inferCodes(
 	return m, codes
 }
 
-// probeInputs determines how the schema's columns map to the inputs of the model file at path,
-// which was imported as m.
+// probeInputs determines how the schema's columns map to the inputs of the original model. `path`
+// is the original model's file, and m is the result of importing that file.
 func probeInputs(path string, from model.ONNXSource, m *model.Model) parity.InputMapping {
 	var size int64
 	if info, err := os.Stat(path); err == nil {

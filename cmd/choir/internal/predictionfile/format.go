@@ -53,8 +53,8 @@ func normalizeName(name string) string { return strings.ToLower(strings.TrimSpac
 
 func (n nameSet) add(name string) { n[normalizeName(name)] = true }
 
-// unique returns name if it is not in the set, and otherwise a variant that starts with
-// "predicted_". It adds the result to the set.
+// unique returns a column name that is not yet in the set, and adds it to the set. If the given
+// name is already taken, unique adds the prefix "predicted_" and, if necessary, a number.
 func (n nameSet) unique(name string) string {
 	own := name
 	for i := 1; n[normalizeName(own)]; i++ {

@@ -11,8 +11,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// PrintBudget prints a node's spent privacy budget after a restore or choir node succeed. It prints
-// nothing for a node that has never participated in a private job.
+// PrintBudget prints the privacy budget that a node has spent. It is used after a restore and after
+// `choir node succeed`. It prints nothing for a node that has never participated in a private job.
 func PrintBudget(w io.Writer, s *node.Spent) {
 	if s == nil {
 		return
@@ -42,8 +42,8 @@ func PrintLedgerState(w io.Writer, s *node.Standing) {
 	}
 	for _, h := range s.Holds {
 		if h.Claim == audit.BasisUnspent {
-			// The rows were restored from a node that has spent no privacy budget. The restriction
-			// on these rows ends within seconds after this node starts, so do not print it.
+			// These rows come from the backup of a node that has spent no privacy budget. Private
+			// jobs can use them a few seconds after this node starts, so print no restriction.
 			continue
 		}
 		if h.Lost {

@@ -6,9 +6,9 @@ import choirv1 "choir.example/proto/choir/v1"
 type Delivery struct {
 	Model   string  `json:"model"`
 	Version *uint64 `json:"version"` // the node's release; 0 means none, and null means not reported
-	// VerifiedOnly is true if Version is only the newest release that the node has verified. The
-	// node may still serve an older release. Nodes with protected rows report their release in this
-	// way.
+	// VerifiedOnly is true if the node reports the newest release that it has verified, instead of
+	// the release that it serves. The node may then be serving a release older than Version. Nodes
+	// with protected rows report in this way.
 	VerifiedOnly bool   `json:"verified_only"`
 	Due          uint64 `json:"due,omitempty"` // the release that the node should serve
 	State        string `json:"state"`

@@ -46,12 +46,13 @@ type ImportRecord struct {
 	Open     bool   `json:"open,omitempty"`     // true for a streaming import; see OpenImport
 	// rows hidden from readers, for example after expiry or erasure; not counted in Rows
 	Hidden int `json:"hidden,omitempty"`
-	// ByKey is true if each row was assigned to its split (training, validation or test) by its key
-	// column alone. For feedback, the row's prediction takes the place of the key column.
+	// ByKey is true if only the key column determined each row's split (training, validation or
+	// test). A feedback row is assigned by the prediction that it belongs to, instead of by a key
+	// column.
 	ByKey bool `json:"by_key,omitempty"`
 	// Lost is the number of rows that were lost to file damage. The import's record is kept even if
-	// all of its rows were lost. This lets rows that are imported again keep their original arrival
-	// day, so that they do not get a second privacy budget.
+	// all of its rows were lost. If the rows are imported again, they can then keep their original
+	// arrival day. A new arrival day would give them a second privacy budget.
 	Lost int `json:"lost,omitempty"`
 	// Partial is true if this import read a sheet of a workbook and skipped some of its rows. Those
 	// rows were already in other imports of the same workbook.

@@ -63,8 +63,8 @@ func oldRowPlace(id string, n int) []byte {
 }
 
 // checkOld validates a store in the previous file format (layout 2) before the migration writes
-// anything. It rejects any store that older versions of choir would also reject. If the key file
-// does not exist, `missing` is the error from openKeyFile; otherwise it is nil.
+// anything. It rejects any store that older versions of choir would also reject. The `missing`
+// argument is nil if the key file exists, and is the error from openKeyFile if it does not.
 func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	if err := checkBuckets(btx, oldBuckets); err != nil {
 		return err
@@ -160,9 +160,9 @@ func migrationError(err error) error {
 // migrationReports is the interval between progress messages during a migration.
 const migrationReports = 5 * time.Second
 
-// run moves the rows of the previous file format into blocks, and then removes the old buckets and
-// keys. These are steps 3 and 4 in the comment on oldLayout. It does nothing if no migration is
-// pending.
+// run performs a pending migration, if there is one. It moves the rows from the previous file
+// format into blocks, and then removes the old buckets and encryption keys. The comment on
+// oldLayout lists these as steps 3 and 4.
 func (db migration) run() error {
 	var imports []*oldImport
 	pending := false
@@ -224,7 +224,7 @@ type importMigration struct {
 	// keys caches the keys that link feedback rows to their predictions. It covers consecutive
 	// rows, starting at row keysStart+1.
 	keys      []FeedbackKey
-	keysStart int // number of rows that precede those cached in `keys`
+	keysStart int // number of rows before the first row whose feedback key is cached
 }
 
 // moveBytes is the approximate size of the rows that a migration converts in one bbolt transaction.
@@ -232,8 +232,8 @@ type importMigration struct {
 const moveBytes = 1 << 20
 
 // step migrates the next batch of rows in one bbolt transaction. The rows keep their order, split
-// and import id. Each row's arrival time is set to the time of its import. The import that holds
-// feedback on predictions has the time of its newest row.
+// and import id. Each row's arrival time is set to the time of its import. For feedback rows, this
+// is the time of the newest feedback.
 func (m *importMigration) step() error {
 	tx, err := m.db.Edit(context.Background())
 	if err != nil {
@@ -271,8 +271,8 @@ func (m *importMigration) step() error {
 	return nil
 }
 
-// read returns the next encrypted rows to migrate, from row m.done+1 up to and including row last.
-// For the feedback import, it also loads the rows' feedback keys into m.keys.
+// read returns the next encrypted rows to migrate, which are rows m.done+1 to `last`, inclusive.
+// For feedback rows, it also fills m.keys with the keys that link the rows to their predictions.
 func (m *importMigration) read(last int) (sealed [][]byte, err error) {
 	err = m.db.view(func(btx *bbolt.Tx) error {
 		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))

@@ -40,8 +40,8 @@ func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 // the schema has no owner column.
 func (m *Matcher) Idle() bool { return len(m.sets) == 0 }
 
-// of returns an iterator over the tombstones of a row's owners. It skips tombstones that have been
-// lifted, because they no longer block any rows.
+// of iterates over the tombstones of a row's owners. It skips tombstones in the state Lifted, which
+// no longer block any rows.
 func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
 		for _, set := range m.sets {
@@ -56,8 +56,8 @@ func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 
 // Erased reports whether a stored row must be destroyed because its owner was erased. This is true
 // if the row arrived before the erasure, or if the owner's tombstone would block the row from being
-// imported. A stored row does not record whether its timestamp had a time zone, so Erased assumes a
-// timestamp without one.
+// imported. The row's timestamp is treated as having no time zone, because the store does not
+// record whether it had one.
 func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	for t := range m.of(row) {
 		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
@@ -84,8 +84,9 @@ func NewGate(s *schemas.Schema, ts Tombstones, now, cutoff int64) *Gate {
 	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
-// Admit reports whether a row may be stored. A row can have history columns, which list ids from
-// earlier rows. Admit clears any such column that may contain an id from a rejected or erased row.
+// Admit reports whether a row may be stored. It may also modify the row's history columns, which
+// list ids from earlier rows. It clears such a column if the column may contain an id from a
+// rejected or erased row.
 func (g *Gate) Admit(row schemas.Row, timing Timing) bool {
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true

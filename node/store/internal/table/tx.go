@@ -19,8 +19,8 @@ type Tx struct {
 	tombstones *forget.Tombstones // the node's tombstones when the transaction started
 	staging    bool               // the transaction started without the edit lock
 	restore    bool               // the transaction restores a backup
-	// gated is true if the transaction adds new rows. NewGate, which creates the filter for those
-	// rows, sets it.
+	// `gated` is true if the transaction adds new rows. The NewGate method sets this field when it
+	// creates the filter for those rows.
 	gated bool
 }
 
@@ -33,8 +33,8 @@ func (t *Table) Edit(ctx context.Context) (*Tx, error) {
 	return t.newTx(tx, false), nil
 }
 
-// Begin starts a transaction for new imports. It writes rows without holding the edit lock, and the
-// rows stay invisible until it commits.
+// Begin starts a transaction for new imports. The transaction writes rows without holding the
+// table's edit lock. The rows stay invisible until the commit.
 func (t *Table) Begin() *Tx { return t.newTx(t.engineDB.Begin(), true) }
 
 // BeginRestore starts a transaction that fills an empty table from a backup.

@@ -15,8 +15,8 @@ import (
 func onnxInputWarnings(m *model.Model, missingBooleans bool) (lines []string) {
 	s := m.Schema
 	if s == nil || s.Image != nil || m.External != nil && m.External.Graph != nil {
-		// The model has no schema, reads images, or has its trainer's own ONNX graph. Its graph
-		// then has a single input instead of one per column, so no warning about columns applies.
+		// The ONNX graph has a single input if the model has no schema, reads images, or uses a
+		// graph from its trainer. Warnings about individual columns do not apply to such a graph.
 		return nil
 	}
 	var booleans, texts, imprecise []string

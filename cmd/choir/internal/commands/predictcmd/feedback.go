@@ -36,8 +36,8 @@ If the node no longer has the prediction, pass the inputs again.
 Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 }
 
-// ChooseNode selects the node that receives the feedback, using the shop's name if the KEY=VALUE
-// inputs contain one.
+// ChooseNode selects the node that receives the feedback. The KEY=VALUE inputs can identify the
+// node by naming its shop.
 func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error {
 	if c.URL != "" { // --url already identifies the node, so the inputs do not have to name a shop.
 		return c.ChooseNodeBy(t, c.Values)
