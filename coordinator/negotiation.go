@@ -10,9 +10,10 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// The leader polls the other coordinators for their protocol versions, at an interval between these
-// bounds. The interval is short right after an election, because other coordinators may still be
-// starting. It then doubles for as long as any coordinator runs an older version.
+// These constants bound the interval at which the leader polls the other coordinators for their
+// protocol versions. The interval is short right after an election, because other coordinators may
+// still be starting. It then doubles after each poll. Polling ends once the federation uses the
+// current version.
 const (
 	minNegotiationInterval = 50 * time.Millisecond
 	maxNegotiationInterval = 5 * time.Second

@@ -19,9 +19,9 @@ type Payload struct {
 	Update
 }
 
-// An encoded payload or sum starts with one of these format versions. The encoder chooses the
-// version from the content alone, so a sum of the same updates always has the same encoding.
-// versionPlain is the encoding of protocol version 1. The later versions append more fields to it.
+// An encoded payload or sum starts with one of these format versions. The version depends only on
+// the content, so a sum of the same updates always has the same encoding. The base format,
+// versionPlain, is the one that protocol version 1 uses. The other formats append fields to it.
 const (
 	versionPlain = 3
 	// versionCut appends the Cut field, which counts the coordinates that were clamped to the
@@ -176,8 +176,8 @@ func readPayload(
 	return p, nil
 }
 
-// When a payload or sum is encoded, these numbers of bytes are reserved for the fields before and
-// after its vectors. Those fields rarely need more.
+// The encoder of a payload or sum reserves this much buffer space for the fields before the vectors
+// (prefixBytes) and after them (suffixBytes). Those fields rarely need more.
 const (
 	prefixBytes = 512
 	suffixBytes = 16 << 10
@@ -235,7 +235,8 @@ func readInts[T codec.Int](r *canon.Reader) []T {
 	return v
 }
 
-// readVectors reads a count, at most MaxParts, and the vectors.
+// readVectors reads the number of vectors, which must not exceed MaxParts, and then the vectors
+// themselves.
 func readVectors[T codec.Int](r *canon.Reader) [][]T {
 	var vs [][]T
 	for n := readParts(r); len(vs) < n && r.Err() == nil; {
@@ -265,8 +266,8 @@ func (f wireFormat) writeEvaluations(w *canon.Writer, es []model.Evaluation) {
 	}
 }
 
-// readEvaluations reads evaluations written by writeEvaluations. If they are entropy-coded, it
-// rejects more than maxN.
+// readEvaluations reads evaluations written by writeEvaluations. In the entropy-coded format, it
+// fails if there are more than maxN evaluations.
 func (f wireFormat) readEvaluations(r *canon.Reader, maxN int) []model.Evaluation {
 	var es []model.Evaluation
 	n := readParts(r)

@@ -10,8 +10,8 @@ import (
 	"choir.example/node/internal/examples"
 )
 
-// memoryPerEncoderLane determines how many texts the prediction server converts to vectors
-// concurrently: one text for each 128 MiB of the node's memory limit.
+// memoryPerEncoderLane determines how many texts the prediction server encodes concurrently. The
+// server encodes one text for every 128 MiB of the node's memory limit.
 const memoryPerEncoderLane = 128 << 20
 
 // openEncoders opens the cache of text encoders in the node's directory.

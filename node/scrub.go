@@ -12,7 +12,8 @@ const (
 	// scrubInterval is how often the node reads all of its tables to detect damage.
 	scrubInterval = 24 * time.Hour
 	// scrubCheckInterval is how often the node checks whether it is time to scan its tables for
-	// damage. A single sleep for the whole scrubInterval would not notice changes of the clock.
+	// damage. If the node slept for the whole scrubInterval instead, it would not notice changes to
+	// the system clock.
 	scrubCheckInterval = 10 * time.Minute
 )
 

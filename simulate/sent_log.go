@@ -30,8 +30,8 @@ type sentLog struct {
 	err    error // first write error
 }
 
-// openSentLog loads the entries of all rounds after the given round, and opens the file for
-// appending. If path is empty, the log is kept in memory only.
+// openSentLog opens the log of sent updates for appending. It loads the entries whose round number
+// is greater than `after`. If path is empty, the log is kept in memory only.
 func openSentLog(path string, after int) (*sentLog, error) {
 	l := &sentLog{rounds: map[int]map[string]sentUpdate{}}
 	if path == "" {

@@ -19,8 +19,8 @@ type testbed struct {
 	// updates saves computed updates to disk. It is nil if the run cannot be resumed.
 	updates *updateStore
 	sent    *sentLog
-	// onFailure is called with the reason why a round produces no model. It may be called more than
-	// once.
+	// onFailure is called if a round fails to produce a model, and receives the cause. It may be
+	// called more than once.
 	onFailure func(round int, err error)
 
 	mu      sync.Mutex // guards the fields below
@@ -190,15 +190,16 @@ func (b *testbed) sending(name string, round uint64, payload []byte) {
 	b.mu.Lock()
 	c := b.rounds[int(round)]
 	b.mu.Unlock()
-	// Mark the node's update as computed. If the round has no state yet, this happens later, when
-	// the state is created from the log of sent updates (b.sent).
+	// Mark the node's update as computed. If the round's state does not exist yet, the update is
+	// marked later, when that state is created from the log of sent updates (b.sent).
 	if c != nil {
 		b.record(c, name, nil)
 	}
 }
 
-// missing returns those of the given nodes whose updates for a round the Byzantine nodes still need
-// for their attack. It returns nil if a later round has opened.
+// missing returns the nodes, among those given, that have not computed their update for the round
+// yet. Byzantine nodes need these updates for their attack. It returns nil if a later round has
+// opened.
 func (b *testbed) missing(round int, nodes []string) (missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

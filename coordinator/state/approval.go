@@ -168,9 +168,9 @@ func (j *Job) applyDecision(d *audit.Decision) {
 
 func (j *Job) dropApproval() { j.Approved, j.Limits = "", audit.Limits{} }
 
-// expireLimitedApproval is called when an operator adds rounds to a job. If the job's approval has
-// limits, it does not cover the new rounds, so it is cancelled. The limits stay in j.Limits, so
-// that whyUnapproved can explain why a new approval is needed.
+// expireLimitedApproval is called when an operator adds rounds to a job. It cancels the job's
+// approval if that approval has limits, because a limited approval does not cover added rounds. It
+// keeps j.Limits, so that whyUnapproved can explain why a new approval is needed.
 func (j *Job) expireLimitedApproval(rounds uint64) {
 	if rounds > 0 && j.Limits.Set {
 		j.Approved = ""

@@ -40,12 +40,13 @@ func (s *State) IsPrivate(r Release) bool {
 	return s.AvoidsPlain(j.MustSpec())
 }
 
-// AvoidsPlain reports whether a job ignores releases that were trained without differential
-// privacy. A private job ignores them, unless its specification names one as the starting model.
+// AvoidsPlain reports whether a job ignores non-private releases, which were trained without
+// differential privacy. A private job ignores them, unless its specification names one as the
+// starting model.
 //
-// A private job does not start from an ignored release, because the job's epsilon would not cover
-// the initial weights. Nor does the job have to outperform that release, because private models are
-// usually less accurate.
+// The job does not start from an ignored release, because its epsilon would not cover that
+// release's weights. It does not have to outperform such a release either, because private models
+// are usually less accurate.
 func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 	if !jobspec.Declare(spec).Privacy.Protects() {
 		return false
@@ -61,12 +62,12 @@ func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 
 // firstBaseline records which release a newly submitted recurring job must outperform. If the job's
 // models cannot be compared with the served release, the job may replace that release without a
-// comparison. The operator presumably submitted the job for that purpose.
+// comparison. The operator is assumed to have intended the replacement.
 func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	switch r, ok := t.Baseline(c.Spec); {
-	// Record no baseline if the model has no release, or if a newer release has appeared since the
-	// command was prepared. In the second case, the run's model will not be released; see
-	// whySuperseded.
+	// Record no release to outperform if the model has no release. Also record none if a newer
+	// release has appeared since the command was prepared. In that case, the run's model will not
+	// be released; see whySuperseded.
 	case !ok || r.Version != c.Baseline.GetVersion():
 	case c.Baseline.Comparable && !r.Deleted:
 		j.Served = r.Variants[0].Blob
@@ -103,7 +104,7 @@ func (s *State) whyHeld(
 	case !b.Comparable:
 		return holdReason(r, reasons.BaselineOtherSchema, fix), nil
 	// This job has released a model before, but it cannot start from the release that is served
-	// now. That means that a person has rolled back or replaced the job's release. Put the job on
+	// now. A person must therefore have rolled back or replaced the job's release. Put the job on
 	// hold.
 	case len(b.Start) == 0 && released && !j.mayLeaveBaseline(r):
 		return holdReason(r, reasons.BaselineOtherArchitecture, fix), nil
@@ -126,7 +127,7 @@ func (s *State) whyUndecided(j *Job, r Release) *reasons.Reason {
 	return nil
 }
 
-// holdReason returns the reason for a job that is on hold because of release r.
+// holdReason builds the explanation for why release r has put a job on hold.
 func holdReason(r Release, code reasons.Code, more ...any) *reasons.Reason {
 	args := append([]any{r.Version, r.Model}, more...)
 	return reasons.New(reasons.OnHold, reasons.New(code, args...))
@@ -193,9 +194,9 @@ func (s *State) whySuperseded(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	return s.whyUndecided(j, r)
 }
 
-// checkNoBaseline returns an error if a release must not be deleted because it is still in use. It
-// is in use if nodes outside a canary still serve it, or if a recurring job continues training from
-// it.
+// checkNoBaseline returns an error if a release is still in use and so must not be deleted. A
+// release is in use if a recurring job continues training from it. It is also in use if its
+// successor is a canary, because the other nodes still serve it.
 func (s *State) checkNoBaseline(r Release) error {
 	if r.Deleted {
 		return nil

@@ -43,8 +43,8 @@ const (
 // nodes must evaluate its models.
 //
 // Private jobs have no plans, because they run on a fixed schedule. Jobs that are evaluated on a
-// public validation set have none either, because a plan may evaluate only the newest rows, which
-// only nodes can identify.
+// public validation set have no plans either. A plan may restrict the evaluation to the newest
+// rows, and only nodes know which rows are newest.
 func (s *State) RunsByPlan(j *Job) bool {
 	spec := j.MustSpec()
 	return protocol.RunPlans.In(s.Speaks()) && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
@@ -87,11 +87,11 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 	return fmt.Errorf("plan a run of job %s: %w", j.Name, err)
 }
 
-// numberRun assigns round numbers to a new run, above all numbers that the job has used. It sets
-// spec.Rounds to the run's last training round.
+// numberRun assigns round numbers to a new run. They are higher than any that the job has used. It
+// sets spec.Rounds to the number of the run's last training round.
 //
-// It returns the run's first training round minus 1, or 0 if the run has no plan. This becomes the
-// new value of Job.Began.
+// The result is the new value of Job.Began: the number of the run's first training round, minus 1.
+// It is 0 if the run has no plan (review.Plan).
 func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (began uint64) {
 	if p == (review.Plan{}) {
 		spec.Rounds = t.lastRound(j, spec) + spec.EveryRounds
@@ -100,8 +100,9 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	if last := j.Current(); last != nil {
 		began = last.Number
 		if last.Masks != nil && (last.Attempt <= j.Past || last.Masks.Skipped) {
-			// The federation was restored from a backup. Later rounds may have been unmasked and
-			// then lost in the restore. Skip far ahead, so that their round numbers are not reused.
+			// The federation was restored from a backup. Rounds that ran after the backup was taken
+			// may have been unmasked, but the restored state has no record of them. Skip far ahead,
+			// so that their round numbers are not reused.
 			began += uint64(j.Past)
 		}
 	}

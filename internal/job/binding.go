@@ -13,7 +13,7 @@ type binding struct {
 	// write copies the job file's value to the specification, or returns an error if the value is
 	// invalid.
 	write func() error
-	read  func() error // read copies the specification's value back to the job description.
+	read  func() error // `read` copies the value from the specification back to the Description.
 }
 
 // converted returns a binding between a job file key and a JobSpec field that has a different type

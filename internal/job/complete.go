@@ -43,9 +43,9 @@ type Basis struct {
 
 func (b Basis) hasKey(key string) bool { return b.Lines[key] > 0 }
 
-// Complete fills in the keys whose defaults depend on b or on other keys. These values are stored
-// with the job like explicit ones, so changing the defaults does not affect stored jobs.
-// docs/reference/defaults.md gives the reasons.
+// Complete fills in the settings whose defaults depend on b or on other settings. The filled-in
+// values are stored with the job, so a later change to the defaults does not affect stored jobs.
+// docs/reference/defaults.md explains how each default was chosen.
 func (d Description) Complete(b Basis) Description {
 	if d.Start != "" && b.Start == nil && isUnspecified(d.Architecture) {
 		// The job inherits its layers from a release that has not been looked up yet, so the list
@@ -122,9 +122,9 @@ func (d *Description) completeSettings(b Basis) trainingLength {
 	return l
 }
 
-// inherit is for a job that continues training an existing release. It copies the settings that
-// define the model's structure from that release, except those that the job sets itself. start
-// holds the release's settings, and may be nil.
+// inherit copies the settings that define the model's structure from the release that the job
+// starts from. Settings that the job sets itself are kept. `start` holds the release's settings,
+// and may be nil.
 func (d *Description) inherit(start *fedavg.Settings) {
 	if start == nil {
 		return
@@ -142,10 +142,10 @@ func (d *Description) inherit(start *fedavg.Settings) {
 	}
 }
 
-// withFrozen returns a copy of the architecture in which only the layers that match the patterns
-// are frozen. If patterns is nil, it changes nothing. As an exception, scale layers that were
-// frozen stay frozen, because an imported model uses them to convert the units of its inputs and
-// its label.
+// withFrozen returns a copy of the architecture in which the layers that match the patterns are
+// frozen and the others are not. However, a frozen scale layer always stays frozen, because an
+// imported model uses it to convert the units of its inputs or its label. If `patterns` is nil, the
+// architecture is returned unchanged.
 func withFrozen(a model.Architecture, patterns []string) model.Architecture {
 	if patterns == nil {
 		return a
@@ -172,9 +172,10 @@ func (d *Description) limitLeafSize() {
 }
 
 // completeCohort sets the defaults of minimum_cohort and over_selection_percent for a masked job.
-// The minimum cohort defaults to the smallest number of nodes whose sum may be unmasked. If the
-// goal is close to that minimum, a single declining node could make an attempt fail. To prevent
-// this, such a job invites 25% more nodes than the minimum.
+// The minimum cohort defaults to the smallest number of nodes whose sum may be unmasked.
+//
+// If the job's goal is close to the minimum cohort, an attempt could fail because a single node
+// declines. Such a job therefore invites 25% more nodes than the minimum cohort.
 func (d *Description) completeCohort(b Basis) {
 	m := mechanism.MasksOf(d.Privacy)
 	if !m.On {

@@ -10,9 +10,9 @@ import (
 // maxRecordBytes is the maximum payload of one TLS record.
 const maxRecordBytes = 16 << 10
 
-// RecordBatcher is a net.Conn that sits below a TLS connection and combines the TLS records of one
-// write into a single write. Without it, package tls makes a system call for each record, and each
-// call wakes the receiver.
+// RecordBatcher is a net.Conn that sits below a TLS connection. TLS splits a large write into
+// several records, and RecordBatcher sends them all in one write. Without it, package tls makes a
+// system call for each record, and each call wakes the receiver.
 type RecordBatcher struct {
 	net.Conn
 	// pendingBytes is the size of the plaintext that is being written to the TLS connection. The
@@ -27,8 +27,9 @@ type RecordBatcher struct {
 // so callers must write to the wrapper and not directly to the TLS connection.
 func (r *RecordBatcher) Over(secure net.Conn) net.Conn { return sizeReportingConn{secure, r} }
 
-// Write adds a TLS record to the buffer. It flushes the buffer once it is at least as long as the
-// plaintext being written, because that record might be the last one.
+// Write adds a TLS record to the buffer. It flushes the buffer once the buffer holds at least as
+// many bytes as the plaintext that is being written. From that point on, any record could be the
+// last one.
 func (r *RecordBatcher) Write(record []byte) (int, error) {
 	awaited := int(r.pendingBytes.Load())
 	last := len(r.buffered)+len(record) >= awaited

@@ -34,8 +34,9 @@ func (f Format) DraftFor(r io.ReadSeeker, name string, how CSV, want DraftOption
 }
 
 // ToShare returns a version of a table's schema that is suitable for sharing. It keeps the
-// categories and ids that are in the user's own schema (`set`). It keeps other categories and ids
-// only if they are frequent and do not look personal. See [infer.ToShare].
+// categories and ids that the user has listed explicitly, in the schema `set`. It keeps other
+// categories and ids only if they are frequent and do not look like personal data. See
+// [infer.ToShare].
 func ToShare(table, set *Schema, rows func(each func(Row)) error) (*Schema, error) {
 	return infer.ToShare(table, set, rows)
 }

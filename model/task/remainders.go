@@ -71,9 +71,9 @@ func exactSquares(e *model.Evaluation) *big.Int {
 	return sum.Add(sum.Lsh(sum, remainderBits), big.NewInt(remainders(e)))
 }
 
-// Coarsen converts an evaluation to the format of protocol versions below 4, for older
-// coordinators. That format does not store the low bits of the squared errors separately, so they
-// are rounded and added to the main sum.
+// Coarsen converts an evaluation to the format that coordinators expect before protocol version 4.
+// That format has no separate sum for the low bits of the squared errors. Coarsen therefore rounds
+// that sum and adds it to the main sum of squared errors.
 func (regressionTask) Coarsen(e *model.Evaluation) {
 	if !hasRemainders(e) {
 		return

@@ -28,8 +28,7 @@ const (
 type Comparison struct {
 	Verdict string `json:"verdict"`
 	Records uint64 `json:"records"` // number of records that the older head covers
-	// Through is the date up to which the log is proven unchanged since the older log head was
-	// saved.
+	// Through is the last date up to which the log is proven to match the older log head.
 	Through string `json:"through,omitempty"`
 	// Differs is the index of the first record in which the two logs differ. It is set only when
 	// the older file is a bundle, because a log head alone cannot locate the difference.
@@ -208,8 +207,10 @@ func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
 }
 
 // explainDifference decides whether two logs diverge because of a restore from a backup or because
-// of a fork. `at` is the index of the first record that differs. The cause is a restore if the log
-// with the more recent restore has a Restored record at that index. Otherwise the cause is a fork.
+// of a fork. `at` is the index of the first record that differs.
+//
+// It looks at the log that was restored more recently. If that log has a Restored record at this
+// index, the cause is a restore. Otherwise the cause is a fork.
 func (l *logSummary) explainDifference(old *logSummary, at uint64) Comparison {
 	size := old.log.Size()
 	if r := l.restoreAt(at); r != nil && l.lastRestore() > old.lastRestore() {
@@ -259,9 +260,9 @@ func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
 		c.Detail += "; a log head alone cannot prove that the earlier records are unchanged"
 		return c, nil
 	}
-	// The saved head comes with a roster, but that roster cannot be trusted: a single coordinator
-	// could have listed only itself. Instead, require signatures from a majority of the
-	// coordinators that the log itself lists at some point in its history.
+	// The saved log head comes with a roster, but that roster cannot be trusted: a single
+	// coordinator could have listed only itself. Use the sets of coordinators that the log records
+	// instead. A majority of any one of these sets must have signed the head.
 	majority := slices.ContainsFunc(l.coordinatorSets,
 		func(c coordinatorSet) bool { return c.signers(h) > len(c.keys)/2 })
 	switch {
@@ -295,9 +296,11 @@ func (l *logSummary) checkKept(k KeptHead) (err error) {
 }
 
 // restoreThatLost returns the first restore from a backup that discarded records covered by the
-// saved log head k. It returns nil if there is none. It skips a restore if one of the head's
-// signers was still a coordinator afterwards. In that case the head may have been signed after the
-// restore, so the restore cannot explain the missing records.
+// saved log head k. It returns nil if there is none.
+//
+// It ignores a restore if one of the head's signers was still a coordinator after that restore. The
+// head could then be newer than the restore, so the restore does not explain why records are
+// missing.
 func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
 	for _, r := range l.restores {
 		later := func(c coordinatorSet) bool { return c.from >= r.Records && c.signers(k.Head) > 0 }

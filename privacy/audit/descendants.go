@@ -28,8 +28,8 @@ type Reach struct {
 	// digests of some models' weights, so the models cannot be compared.
 	Doubtful []*Released
 	// Jobs lists, in sorted order, the jobs that have unreleased models related to the given
-	// release. A model is related if it derives from the release, or if the release was trained
-	// from that model.
+	// release. These are the models that derive from the release, and the intermediate models from
+	// the release's own training.
 	Jobs []string
 }
 
@@ -73,7 +73,7 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 }
 
 // descendantFinder reads a log to find the releases that derive from one release, called the traced
-// release. In its maps, a nil release marks an entry that does not derive from the traced release.
+// release. In its maps, a nil release means "not derived from the traced release".
 type descendantFinder struct {
 	weights  weightsIndex
 	copies   map[*Released]*Released // maps each copy to the release that its weights came from
@@ -91,8 +91,8 @@ type descendantFinder struct {
 	rollback bool // true if the next release is a rollback
 }
 
-// source identifies the release that a model derives from. Its `round` field is explained at
-// Descendant.Round.
+// source identifies the release that a model derives from. Its `round` field has the same meaning
+// as Descendant.Round.
 type source struct {
 	release *Released
 	round   uint64
@@ -123,8 +123,9 @@ func (d *descendantFinder) findCopies(root *Released, all []*Released) {
 	}
 }
 
-// findRounds records the intermediate models from the training of the traced release and of its
-// copies. It goes back round by round until it reaches the previous release.
+// findRounds records the intermediate models that were produced while training the release being
+// traced, or any copy of it. For each of these releases, it walks back through the rounds until it
+// reaches the previous release.
 func (d *descendantFinder) findRounds(l *Lineage) {
 	for _, r := range l.Releases {
 		last := l.released[releaseKey{r.Model, r.Version}]
@@ -238,9 +239,9 @@ func (d *descendantFinder) release(r *Released) Descendant {
 	return one
 }
 
-// possiblyRelated returns the releases for which the log can neither prove nor rule out a relation
-// to the release being traced. Each may derive from the traced release, or may be the original from
-// which it was copied.
+// possiblyRelated returns the releases that may be related to the release being traced, but for
+// which the log gives no proof either way. Such a release may derive from the traced release, or
+// the traced release may be a copy of it.
 func (d *descendantFinder) possiblyRelated(l *Lineage) (all []*Released) {
 	family, originals := maps.Clone(d.holders), map[*ancestor]bool{}
 	for _, r := range l.Releases {

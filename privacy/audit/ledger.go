@@ -25,12 +25,12 @@ type Ledger struct {
 	// Rényi order. It is empty if there is no such limit.
 	Cap []int64 `json:",omitempty"`
 	// Filter is true from protocol version 3 on. Each node's spending is then compared with Cap at
-	// a single Rényi order, so that the cap holds even if jobs are chosen based on earlier results.
-	// This is known as a privacy filter; see dp.Account.Affords.
+	// a single Rényi order. This makes the cap valid even if later jobs are chosen based on the
+	// results of earlier ones. The technique is known as a privacy filter; see dp.Account.Affords.
 	Filter bool `json:",omitempty"`
-	// First maps each node to the first job in which it spent privacy budget. That job determines
-	// the Rényi order at which the cap on epsilon is enforced for the node. The map omits nodes
-	// that had already spent budget in several jobs before Ledger.Filter was enabled.
+	// The map First gives, for each node, the first job in which the node spent privacy budget.
+	// That job determines the Rényi order at which the node's spending is compared with Cap. A node
+	// has no entry if it had spent budget in several jobs before Ledger.Filter became true.
 	First map[string]string `json:",omitempty"`
 	// Successions lists the nodes that took over another node's rows, in log order.
 	Successions []Succession `json:",omitempty"`
@@ -42,8 +42,8 @@ type Ledger struct {
 	// the dates in the audit log.
 	totals map[string]*total
 	day    dp.Day // the log's last date
-	// lost is the range of days whose records the latest restore may have lost. It runs from the
-	// last date in the backup to the day of the restore.
+	// `lost` is the range of days whose records may have been lost in the latest restore from a
+	// backup. It runs from the last date in the backup to the day of the restore.
 	lost dp.Window
 }
 
@@ -56,8 +56,8 @@ type total struct {
 	// unshared is true if Read created this total for a single node and may modify it in place. All
 	// other totals are immutable.
 	unshared bool
-	// `days` points to the node's per-day spending if no other node shares that value, so that it
-	// may be modified in place. It is used only if `unshared` is true.
+	// `days` points to the node's per-day spending if that value may be modified in place, because
+	// no other node shares it. This field is used only if `unshared` is true.
 	days *Days
 }
 
@@ -91,9 +91,9 @@ func (l Ledger) Open(day dp.Day) (Ledger, error) {
 	return l.On(day), nil
 }
 
-// isConsistent reports whether a decoded account is well formed. a.Window, the number of recent
-// days that the job reads, must be within its limits. If it is positive, the maps a.Days and a.Paid
-// must list the same nodes. If it is 0, a.Days must be empty.
+// isConsistent reports whether a decoded account is well formed. a.Window (the number of recent
+// days that the job reads) must be between 0 and mechanism.MaxWindow. If the job has a window,
+// a.Days and a.Paid must list the same nodes. Otherwise a.Days must be empty.
 func (a *Account) isConsistent() bool {
 	if a.Window < 0 || a.Window > mechanism.MaxWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
 		return false
@@ -144,8 +144,8 @@ func (l *Ledger) total(node string) *total {
 	return &nothingPaid
 }
 
-// On returns a copy of the ledger that uses the given day as the current date. The date determines
-// which rows a job with a window reads. By default, the ledger uses the log's last date.
+// On returns a copy of the ledger that uses the given day as the current date. The date matters for
+// jobs that read only the rows of recent days. By default, the ledger uses the log's last date.
 func (l Ledger) On(day dp.Day) Ledger {
 	l.day = day
 	return l
@@ -234,8 +234,8 @@ func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filte
 		return ""
 	}
 	price, paid := &a.Round, &p.total.Account
-	// Normally an attempt costs one training round. This attempt must also pay for the job's
-	// statistics round.
+	// This attempt is charged for the job's statistics round, in addition to the usual cost of one
+	// training round.
 	if b.entry {
 		cost := a.Cost(b.rounds)
 		price = &cost
@@ -281,8 +281,9 @@ func (l Ledger) After(r Record) Ledger {
 // copies nothing, so the change also affects all copies of the ledger and of its accounts.
 func (l *Ledger) Read(r Record) { l.read(r, true) }
 
-// read applies a record to the ledger's maps. If inPlace is true, it also modifies the totals and
-// Days values in those maps instead of copying them.
+// read applies a record to the ledger's maps. The maps point to each node's total spending and
+// per-day spending. If inPlace is true, read modifies these values directly instead of copying them
+// first.
 func (l *Ledger) read(r Record, inPlace bool) {
 	switch r := r.(type) {
 	case *JobTerms:
@@ -329,9 +330,9 @@ func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 	})
 }
 
-// writeOff handles a restore from a backup. It spends the privacy budget of all rounds that may
-// have run after the backup was taken, up to the job's limit. If one of these rounds runs again, it
-// is charged again.
+// writeOff handles a restore from a backup. Rounds may have run after the backup was taken, so it
+// charges the nodes for all such rounds, up to the job's limit. If one of these rounds runs again,
+// the nodes are charged again.
 func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
 	l.edit(r.Job, nodes, inPlace, func(a *Account, s nodeAccount, paid *dp.Account) nodeAccount {
@@ -344,9 +345,9 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	})
 }
 
-// edit updates the privacy budget that the given nodes have spent in a job. The function `change`
-// computes the new spending. Nodes whose spending has been identical so far share the result of a
-// single call.
+// edit updates the privacy budget that the given nodes have spent in a job. The `change` callback
+// computes the new amount. It is called only once for each group of nodes whose spending has been
+// identical so far.
 func (l *Ledger) edit(
 	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount,
 		*dp.Account) nodeAccount,
@@ -391,8 +392,9 @@ func (l *Ledger) edit(
 	}
 }
 
-// writable returns a version of p that is safe to modify. It copies the node's total and per-day
-// spending, unless inPlace is true and no other node shares them.
+// writable returns a version of p that is safe to modify. It normally copies the node's total
+// spending and its per-day spending. If inPlace is true, it copies only the values that are shared
+// with other nodes.
 func (p payer) writable(a *Account, inPlace bool) payer {
 	if !inPlace || !p.total.unshared {
 		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, unshared: inPlace}

@@ -63,7 +63,7 @@ func (h *history) checkJobAllowed(job string) error {
 type maskedTotals struct {
 	closed, void, incidents    int
 	groups, counted, survivors int
-	minThreshold, maxThreshold uint32 // range of the groups' thresholds
+	minThreshold, maxThreshold uint32 // smallest and largest unmasking threshold of any group
 }
 
 func (t *maskedTotals) add(record Record) {

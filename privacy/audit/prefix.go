@@ -18,8 +18,8 @@ type Prefix struct {
 	Path [][32]byte
 }
 
-// ProvePrefix returns a proof that the log described by the head h starts with the first `size`
-// records of l. h must be a head of l.
+// ProvePrefix returns a proof that the first `size` records of l are a prefix of the log that h
+// describes. h must be a log head of l.
 func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	if size == 0 || size > h.Size || h.Size > l.Size() {
 		return Prefix{}, fmt.Errorf("cannot create a consistency proof for the first %d records: the "+
@@ -38,8 +38,8 @@ func (l Log) ProvePrefix(size uint64, h Head) (Prefix, error) {
 	return p, err
 }
 
-// Verify checks that the log with the head h starts with p.Size records whose Merkle root is
-// p.Root. It does not verify the head's signatures.
+// Verify checks that the log that h describes starts with p.Size records, and that the Merkle root
+// of those records is p.Root. It does not verify the signatures of the log head h.
 func (p Prefix) Verify(h Head) error {
 	if h.Size > maxLogSize {
 		return fmt.Errorf("the log head has an invalid size of %d records", h.Size)

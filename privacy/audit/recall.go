@@ -43,9 +43,9 @@ func (r *Released) Blobs() (blobs [][32]byte) {
 	return blobs
 }
 
-// CheckRecall checks that the recall order r matches the release that it names. The `of` argument
-// is that release, or nil if it is not in the log. A missing release is allowed only after a
-// restore from a backup, because nodes may still serve a release that the backup lacked.
+// CheckRecall checks that the recall order r matches the release that it names. The argument `of`
+// is that release, or nil if the release is not in the log. A release may be missing only after a
+// restore from a backup: nodes may still serve a release that was made after the backup was taken.
 //
 // If an earlier order recalled only some of the release's files, a new order may recall the
 // remaining files. Coordinators accept such an order from protocol version 4 on.
@@ -110,8 +110,8 @@ func (h *history) checkNotRecalled(record Record) error {
 	case *Baseline:
 		of(r.Model, r.Version)
 		recalled = recalledFile
-	// For a round's model, compare only the file's digest. The weights cannot be compared, because
-	// the coordinators store no weight digests for such models.
+	// Compare a round's model with the recalled files by file digest only. Its weights cannot be
+	// compared, because the coordinators store no digest of the weights of a round's model.
 	case *RoundOpened:
 		used, recalled = append(used, r.Model), recalledFile
 	}

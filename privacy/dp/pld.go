@@ -183,8 +183,8 @@ func (c *composition) grid(steps float64) float64 {
 }
 
 // points returns the maximum number of grid points for a privacy loss distribution that covers the
-// given number of steps. The fewer steps a distribution covers, the more often the composition uses
-// it. Each use adds rounding error, so such distributions get more points.
+// given number of steps. A distribution that covers few steps is used many times in the
+// composition, and each use adds rounding error. It therefore gets more points.
 func (c *composition) points(steps float64) int {
 	switch uses := c.steps / steps; {
 	case uses > 1<<17:

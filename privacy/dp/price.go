@@ -27,9 +27,9 @@ const (
 // these results to the replicas instead of recomputing them there.
 type Price [Orders]int64
 
-// Gaussian returns the price, rounded up, of one step that samples each unit with probability rate
-// and adds Gaussian noise. The price is Infinite unless the multiplier is positive and finite and
-// the rate is in (0, 1].
+// Gaussian returns the privacy cost, rounded up, of one step that samples rows or users and adds
+// Gaussian noise. Each row or user is sampled with probability `rate`. The noise multiplier must be
+// positive and finite, and the rate must be in (0, 1]. Otherwise the cost is Infinite.
 func Gaussian(multiplier, rate float64) Price {
 	valid := Event{multiplier, rate, 1}.check() == nil
 	var p Price
@@ -113,8 +113,8 @@ func (p Price) Epsilon(delta float64) float64 {
 	return converter(delta)(&p)
 }
 
-// converter returns a function that computes Epsilon for non-zero prices, with the logarithms
-// precomputed.
+// converter returns a function that is like Price.Epsilon at the given delta, but uses precomputed
+// logarithms. The function is valid only for non-zero prices.
 func converter(delta float64) func(*Price) float64 {
 	var conversions [Orders]float64
 	valid := checkDelta(delta) == nil
@@ -168,9 +168,10 @@ func Prices(p mechanism.Privacy) (entry, round Price) {
 // Charges is like [Prices], but returns worst-case privacy costs, which hold even if no other party
 // is honest. It also returns the node's privacy budget for the job.
 //
-// The two functions differ only for masked jobs in which each node adds just a part of the noise.
-// Charges then counts only the node's own noise, so each round costs more. It adjusts the budget to
-// match, so that the job can run as many rounds as its epsilon allows with honest nodes.
+// The costs differ from those of Prices only in masked jobs in which each node adds just a part of
+// the noise. Charges then counts only the node's own noise, so each round costs more. It also
+// adjusts the budget, so that the job can still run as many rounds as its epsilon allows when all
+// nodes are honest.
 func Charges(p mechanism.Privacy) (entry, round, budget Price) {
 	entry, round = Prices(p)
 	budget = Budget(p.Epsilon, p.Delta)

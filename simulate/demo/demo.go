@@ -53,9 +53,9 @@ type DemoProgress struct {
 	// AUC is the AUC of the most recently evaluated model. It lags behind training, because each
 	// round evaluates the model that it starts from.
 	AUC float64
-	// After is the number of rounds for which the evaluated model was trained. The AUC and Best
-	// fields describe that model. After is 0 if the model is untrained, or if no model has been
-	// evaluated yet.
+	// The After field is the number of training rounds that the evaluated model has completed. The
+	// AUC and Best fields describe that model. The value is 0 if the model is untrained, or if no
+	// model has been evaluated yet.
 	After uint64
 	Best  Figure // primary metric of the evaluated model, such as the AUC
 }

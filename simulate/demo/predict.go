@@ -52,8 +52,8 @@ func (d *demo) predict(ctx context.Context) error {
 		if len(o.Data) == 1 {
 			d.result.Outputs = append(d.result.Outputs, Output{o.Name, o.Data[0]})
 		} else if len(o.Data) > 0 && len(o.Data) != d.schema.Classes() {
-			// Include outputs that are lists, such as recommended items. Skip a list with one value
-			// per class, because it is assumed to hold the class probabilities.
+			// Include outputs that are lists, such as recommended items. The condition above
+			// excludes lists with one value per class, which are assumed to be class probabilities.
 			d.result.Outputs = append(d.result.Outputs, Output{o.Name, o.Data})
 		}
 	}

@@ -33,10 +33,10 @@ type Held struct {
 type Tally struct {
 	Rounds   int // closed rounds that were recounted
 	Receipts int // receipts held by nodes, excluding those for abandoned attempts
-	Counted  int // updates that were counted in these rounds, according to the audit records
+	Counted  int // updates counted in the recounted rounds, according to the audit records
 	Lost     int // receipts whose update was not counted
-	// Twice is the number of duplicate updates. It increases each time the audit log counts another
-	// update from the same node in the same attempt.
+	// The Twice field counts duplicate updates. An update is a duplicate if the audit log has
+	// already counted one from the same node in the same attempt.
 	Twice    int
 	Problems []string
 	// LeftOut is the number of accepted updates that are missing from their round's sum, because

@@ -19,8 +19,8 @@ import (
 // whether that round is the job's first to use fixed sets.
 //
 // A node with an older protocol version cannot contribute to a fixed set's evaluation, so it should
-// not share a set with newer nodes. If there are too few older nodes to form their own set, they
-// are left out of rounds that would mix them with newer nodes.
+// not share a set with newer nodes. There may be too few older nodes to form a set of their own.
+// They are then left out of any round that would put them in a set with newer nodes.
 func planSets(
 	s *state.State, j *state.Job, all presence.Statuses, nodes selection,
 ) (begins bool, free []string) {
@@ -65,9 +65,9 @@ func barredSuccessors(s *state.State, j *state.Job) map[string]bool {
 	return s.Successors(j)
 }
 
-// formGroups assigns nodes to masking groups and fixed sets, once they have sent their public keys.
-// It can also prepare the groups of the next round, if that round is of the same kind (such as
-// training) as the current one.
+// formGroups assigns nodes to masking groups and fixed sets, once the nodes have sent their public
+// keys. It can also form the next round's groups in advance. For that, both rounds must be of the
+// same kind, for example both training rounds.
 func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcement) (k fixedKeys) {
 	s := m.Replica.State()
 	j, terms, own := s.Jobs[m.job], updatecodec.Terms(m.declared.Masks), m.initial.Masks
@@ -90,9 +90,11 @@ func (m maskedAggregation) formGroups(work [32]byte, nodes []*secagg.Announcemen
 }
 
 // evaluates reports whether enough nodes have sent their public keys for a masked round to produce
-// an evaluation. A fixed set contributes an evaluation only if all of its members participate.
-// Reaching the round's goal is not enough, because most sets could still be incomplete. The
-// complete sets must together contain at least half as many nodes as the goal.
+// an evaluation.
+//
+// A fixed set contributes an evaluation only if it is complete, which means that all of its members
+// participate. Most sets could still be incomplete when the round reaches its goal. The number of
+// nodes in complete sets must therefore be at least half the goal.
 func (m maskedAggregation) evaluates(
 	r *state.Round, k fixedKeys, nodes []*secagg.Announcement,
 ) bool {

@@ -76,9 +76,9 @@ func (rs *Rounds) plan(
 				}
 			}
 			if err := rs.dryRunOpen(s, open); err == nil || !errors.Is(err, state.ErrCohort) {
-				// Propose the round unless it would be rejected for having too few nodes. Waiting
-				// would not fix any other error, and proposing the round records that error as the
-				// reason for the failure.
+				// Propose the round, because it would not be rejected for having too few nodes. It
+				// may be rejected for another reason, but waiting would not fix that. Proposing the
+				// round then records why it failed.
 				return open, nil
 			}
 			// Too few of the available nodes have privacy budget left, so the round would be

@@ -71,12 +71,12 @@ func maskedJobWarnings(s *state.State, j *state.Job) []string {
 // FixForNoSet is the hint that is shown when the nodes cannot form any fixed set.
 const FixForNoSet = "add nodes, or first let the new nodes participate in one unmasked run"
 
-// whyNoSet explains why the enrolled nodes could not form a fixed set if job j used the masked
-// specification spec. It returns "" if they could.
+// whyNoSet checks whether the enrolled nodes could form a fixed set if job j were masked, with the
+// given spec. It returns the reason if they could not, and otherwise "".
 //
 // Coordinators could subtract a node's earlier unmasked reports from the sum of its set. A set
-// therefore needs enough nodes of one kind: nodes that have sent unmasked reports, or nodes that
-// never have.
+// therefore needs either enough nodes that have sent unmasked reports, or enough nodes that never
+// have.
 func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 	plain := s.PlainReporters(j)
 	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())
@@ -91,8 +91,8 @@ func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
 }
 
 // PlainJobWarnings returns a warning if an unmasked job reads a table that masked jobs have also
-// used. Coordinators could subtract the job's unmasked reports from the masked sums, which would
-// reveal the values of the remaining nodes.
+// used. Coordinators could subtract this job's unmasked reports from the masked sums. That can
+// reveal the values of a node that has so far sent only masked reports.
 func PlainJobWarnings(s *state.State, j *state.Job) []string {
 	if j.Declared().Guarded() {
 		return nil

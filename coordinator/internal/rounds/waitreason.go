@@ -81,8 +81,8 @@ type availability struct {
 	// rounds.
 	reserved int
 	resting  int // nodes that are not accepting tasks, e.g. outside their training hours
-	// busyElsewhere counts the nodes that are not polling, and from which another job's open round
-	// still expects an update.
+	// busyElsewhere counts the nodes that are not polling and still owe an update to another job's
+	// open round.
 	busyElsewhere int
 	// `late` counts the nodes that are still working on an earlier round of this job. They cannot
 	// accept a new task yet, so they are not counted in `present`.

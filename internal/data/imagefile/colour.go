@@ -53,8 +53,8 @@ func lineReader(m image.Image) func(y int, rgb []byte) {
 	}
 }
 
-// samples returns a line reader for raw pixel data. The arguments line, pixel and channel are the
-// strides in bytes between lines, pixels and channels.
+// samples returns a function that copies one line of raw pixel data to rgb. `line`, `pixel` and
+// `channel` are strides: the distances in bytes from one line, pixel or channel to the next.
 func samples(pix []byte, line, pixel, channel int) func(y int, rgb []byte) {
 	return func(y int, rgb []byte) {
 		for x := range len(rgb) / 3 {

@@ -17,8 +17,8 @@ const (
 	// A column needs at least this many distinct values to identify items or customers. A column
 	// with fewer values is assumed to hold classes.
 	minItems = 10
-	// A file with more than this many columns is treated as an interaction log only if the item and
-	// customer columns are recognisable as such.
+	// narrowLog is a number of columns. A wider file is treated as an interaction log only if its
+	// item column and its customer column can be clearly identified.
 	narrowLog = 5
 )
 
@@ -66,9 +66,9 @@ func (d *drafter) itemColumn() *profile {
 		switch {
 		case len(others) == 1:
 			named = others
-		// Neither of the two columns is named like an item. Consecutive rows repeat the same
-		// customer more often than the same item, so the column with far fewer repeats holds the
-		// items.
+		// Neither column's name suggests that it holds items. Consecutive rows repeat the customer
+		// more often than the item. The column with far fewer such repeats is therefore the item
+		// column.
 		case len(others) == 2 && others[0].runs > 2*others[1].runs+d.rows/10:
 			named = others[1:]
 		case len(others) == 2 && others[1].runs > 2*others[0].runs+d.rows/10:
@@ -81,7 +81,8 @@ func (d *drafter) itemColumn() *profile {
 	return named[0]
 }
 
-// isEventLog reports whether the file records who chose each item and when.
+// isEventLog reports whether the file has a customer column and a column that orders the rows in
+// time, in addition to the given item column.
 func (d *drafter) isEventLog(item *profile) bool {
 	return d.customerColumn(item) != nil && d.orderColumn(item) != nil
 }

@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// validateFile runs the data validation of an import on the columns of the draft schema. Problems
+// validateFile checks the columns of the draft schema in the same way as an import would. Problems
 // in ignored columns produce at most a warning, never an error.
 func (d *drafter) validateFile(out *Draft) error {
 	var r validate.Review
@@ -20,8 +20,8 @@ func (d *drafter) validateFile(out *Draft) error {
 		suggested := p.name == out.Owner || slices.Contains(out.Key, p.name)
 		for _, one := range found {
 			one.Column = p.name
-			// If invalid rows may be skipped, an import skips the rows with a mismatched unit, so
-			// lower the warning's severity.
+			// The user allows invalid rows to be skipped. An import would skip the rows that have
+			// the wrong unit, so lower the warning's severity.
 			if one.Kind == validate.Units && d.how.SkipBad > 0 {
 				one.Level = validate.Possible
 			}

@@ -19,8 +19,8 @@ func IsRaw(s *Schema) bool { return s.view.raw != "" }
 // applies to id columns, which are always encoded in the same way.
 func (s *Schema) isRaw(c *Column) bool { return IsRaw(s) && (c.Kind == Numeric || c.choices() > 0) }
 
-// rawFeatures copies the values of column i to x, without standardising them. It reads
-// rows[k][from] and writes x[k*width]. A missing value is replaced by the result of MissingOf.
+// rawFeatures copies the values of column i to x, without standardising them. For each row k, it
+// copies `rows[k][from]` to `x[k*width]`. A missing value is replaced by the result of MissingOf.
 func (t *Statistics) rawFeatures(i int, rows []Row, from int, x []float32, width int) {
 	missing := MissingOf(t, i)
 	for k, row := range rows {
@@ -43,8 +43,8 @@ func MissingOf(t *Statistics, i int) float32 {
 	return t.standIn(i)
 }
 
-// StandIns returns the raw inputs of a row in which every value is imputed: the mean for a number,
-// the most frequent category, and otherwise 0.
+// StandIns returns the raw inputs of a row in which every value is imputed. A numeric column gets
+// its mean, a category column gets its most frequent value, and any other column gets 0.
 func StandIns(t *Statistics) []float32 {
 	s := t.schema
 	x, at := make([]float32, s.Features()), 0
@@ -57,8 +57,8 @@ func StandIns(t *Statistics) []float32 {
 	return x
 }
 
-// standIn returns the default imputed value of column i: the mean for a number, the most frequent
-// category, and otherwise 0.
+// standIn returns the default imputed value of column i. This is the mean for a numeric column, the
+// most frequent value for a category column, and 0 for any other column.
 func (t *Statistics) standIn(i int) float32 {
 	switch c, cs := &t.schema.Columns[i], &t.columns[i]; c.Kind {
 	case Numeric:
@@ -107,8 +107,8 @@ func TargetOf(s *Schema) *Column {
 // linear one. It transforms two points back: the mean, and the mean plus one standard deviation.
 // The distance between them is the new standard deviation.
 func (cs *columnStats) withoutLogarithm(c *Column) columnStats {
-	// The results of math.Exp can differ between processors in the last bit. The unscaled method
-	// rounds to float32, which hides that difference.
+	// The results of math.Exp can differ between processors in the last bit. cs.unscaled rounds its
+	// result to float32, which hides that difference.
 	mean, high := float64(cs.unscaled(c, cs.mean)), float64(cs.unscaled(c, cs.mean+cs.std))
 	span := c.Max - c.Min
 	return columnStats{low: c.Min, span: span, mean: (mean - c.Min) / span,

@@ -18,7 +18,7 @@ type units struct {
 	marked   bool // the current number has a unit
 
 	// If there are no earlier imports, the first unit seen in the column is taken as correct, and
-	// values in other units are skipped. That first unit may itself be the mistake. Two fields
+	// values in other units are skipped. That first unit may itself be wrong. Two fields help to
 	// detect this:
 	//
 	//   - `lead` is the number of values in the first unit minus the number of skipped values.
@@ -29,17 +29,18 @@ type units struct {
 
 const (
 	percent = "%"
-	// fraction stands in for the unit of numbers up to 1 that are written without a unit, such as
-	// 0.1. It is recorded (in Note.Units) if the column has also contained percentages, such as
-	// 10%.
+	// `fraction` is a placeholder unit for plain numbers up to 1, such as 0.1. It is recorded in
+	// Note.Units if the column has also contained percentages, such as 10%.
 	fraction = "1"
 	maxUnits = 8
 )
 
-// CheckUnit records the text of an amount, as Column.Amount does. It also checks the amount's unit
-// immediately, so that a bad row can be skipped. The expected unit is the one that earlier imports
-// used, or else the first one seen in this column of the file. If the amount has a different unit,
-// CheckUnit returns an error and does not record it.
+// CheckUnit is like Column.Amount, but also checks the amount's unit immediately, so that a bad row
+// can be skipped. If the unit is unexpected, CheckUnit returns an error and does not record the
+// amount.
+//
+// The expected unit is the one that earlier imports used. If they used none, it is the first unit
+// in this column of the file.
 func (r *Review) CheckUnit(name string, c *Column, line int, text string) error {
 	u, n := &c.units, len(c.units.names)
 	c.Amount(line, text)
@@ -91,8 +92,8 @@ func (u *units) observeNumber(line int, x float64) {
 	}
 }
 
-// repeats reports whether text is an amount in the first unit that was seen in the column. It is a
-// quick check that avoids parsing the amount.
+// repeats reports whether `text` is an amount whose unit is the first one seen in the column. It is
+// a quick check that avoids parsing the amount.
 func (u *units) repeats(text string) bool {
 	if len(u.names) == 0 {
 		return false
@@ -124,7 +125,8 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), past.unitsFor(u)
 	stored := known
 	one := stepOf(1)
-	small := past.since.n > 0 && past.since.top() <= one // no earlier number is much above 1
+	// true if earlier imports had no number much above 1
+	small := past.since.n > 0 && past.since.top() <= one
 	switch {
 	case u.fraction > 0 && slices.Contains(names, percent),
 		u.fraction > 0 && !u.larger && slices.Contains(known, percent) &&
@@ -176,9 +178,10 @@ func (p *History) unitsFor(file *units) []string {
 	return strings.Fields(p.units)
 }
 
-// unitsAfter returns the units that later files may use, given the column's known units and those
-// of a new file. If at most one unit is known, the file's units replace it. If several are known,
-// the file's units are added to them, because one day's file may not contain them all.
+// unitsAfter returns the units that later files may use. `known` lists the column's units so far,
+// and `file` lists the units in a new file. If the column had at most one unit, the file's units
+// replace it. If it had several, the file's units are added to them, because a single file may not
+// contain them all.
 func unitsAfter(known, file []string) []string {
 	if len(known) <= 1 && len(file) > 0 {
 		return file

@@ -89,9 +89,11 @@ func IsOverdue(t *choirv1.TableCondition, now time.Time) bool {
 	return usual > 0 && late > 0 && late < 30*24*time.Hour
 }
 
-// AddPoint appends a day's score to a node's report on a model. It rounds counts down to two
-// significant digits, an error metric to three significant digits, and a proportion or an AUC to
-// two decimal places.
+// AddPoint appends one day's score to a node's report on a model. It rounds the values as follows:
+//
+//   - counts: down to two significant digits
+//   - an error metric: to three significant digits
+//   - a proportion or an AUC: to two decimal places
 func AddPoint(m *choirv1.ModelCondition, day uint32, s Score) {
 	value, step := *s.Value(m.Metric), .01
 	if isErrorMetric(m.Metric) && value > 0 {

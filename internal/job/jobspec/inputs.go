@@ -60,8 +60,8 @@ func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	return view, Declared{Family: f, Protection: protectionOf(s.Privacy)}.Check(needs)
 }
 
-// withTexts returns the schema with an input encoding that passes the original text of text columns
-// to an external trainer. It returns nil if no column of the schema keeps its original text.
+// withTexts returns the schema with an input encoding that passes text columns to an external
+// trainer as raw text. It returns nil if no column of the schema stores raw text.
 func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 	view, err := schema.WithInputs(textvalue.Inputs)
 	switch {
@@ -103,9 +103,9 @@ func UnusedColumnsNote(view *schemas.Schema) string {
 func viewOf(
 	spec *choirv1.JobSpec, s fedavg.Settings, schema *schemas.Schema,
 ) (*schemas.Schema, error) {
-	// View rejects input encodings that need histograms if the privacy settings forbid histograms.
-	// A job that starts from a release needs none, because it reuses the release's column
-	// statistics. Clear the privacy settings to skip that check.
+	// Some input encodings need histograms from the nodes. View rejects these encodings if the
+	// privacy settings forbid histograms. A job that starts from a release reuses that release's
+	// column statistics, so it needs no histograms. Clear its privacy settings to skip the check.
 	if spec.Start != nil {
 		s.Privacy = fedavg.Privacy{}
 	}

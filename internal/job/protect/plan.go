@@ -106,10 +106,10 @@ func withinBudget(p fedavg.Privacy, rounds int) bool {
 	return entry.Add(round.Times(int64(rounds))).Within(dp.Budget(p.Epsilon*(1-1e-6), p.Delta))
 }
 
-// CheckSchema returns an error if the schema does not fit the job's privacy.user setting. If the
-// setting names a column, that column must identify the owner of every row. If a column holds a
-// history of a user's earlier rows, the job must protect all rows of that user together. schema is
-// nil if the examples are not table rows.
+// CheckSchema returns an error if the schema conflicts with the job's privacy.user setting. If that
+// setting names a column, the column must identify the owner of every row. If the schema has a
+// column with a history of each user's earlier rows, the setting must name the column that
+// identifies that user. `schema` is nil if the examples are not table rows.
 func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
 	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {

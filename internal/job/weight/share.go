@@ -27,9 +27,9 @@ type Sum struct {
 	Honest int
 }
 
-// MaxShare returns the largest fraction of the sum's weight that can belong to the node. In the
-// worst case, only the peers with the lowest weights remain, and the colluders subtract their own
-// updates.
+// MaxShare returns the largest fraction of the sum's weight that can belong to the node. It assumes
+// the worst case: the peers with the highest weights drop out, and colluders subtract their own
+// updates from the sum.
 func (s Sum) MaxShare() float64 { return s.capped(math.MaxUint64) }
 
 func (s Sum) capped(limit uint64) float64 {

@@ -38,10 +38,10 @@ func Describe(m *model.Model) Model {
 		Refuses: m.Unseen == model.UnseenRefuse}
 }
 
-// WithTableOptions returns a copy of a release's schema that reads files the same way as a node's
-// table. The copy has the table's time zone and column aliases. It also merges spelling variants of
-// categories if the table does (see FoldsAllCategories, which determines Schema.Grow). No category
-// or other value is copied from the table.
+// WithTableOptions returns a copy of a release's schema that reads files in the same way as a
+// node's table does. The copy has the table's time zone and column aliases. If the table treats
+// different spellings of a category as one value, so does the copy (see FoldsAllCategories). No
+// categories or other data are copied from the table.
 func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAllCategories(table), slices.Clone(s.Columns), nil
@@ -68,10 +68,10 @@ func WithTableOptions(release, table *schemas.Schema) *schemas.Schema {
 	return &s
 }
 
-// FoldsAllCategories reports whether a table treats spelling variants of a category as the same
-// value in every column. It returns false if a key column is a category, because key values must be
-// kept exactly as sent. There is one result for the whole table, because a release does not record
-// which columns are key columns.
+// FoldsAllCategories reports whether a table treats different spellings of a category as the same
+// value, in all of its columns. It returns false if a key column is a category, because key values
+// must be kept exactly as sent. The answer cannot be given per column, because a release does not
+// record which columns are key columns.
 func FoldsAllCategories(table *schemas.Schema) bool {
 	for i := 0; table.Grow && i < len(table.Columns); i++ {
 		if c := &table.Columns[i]; c.Key && c.Kind == schemas.Category {
@@ -81,8 +81,8 @@ func FoldsAllCategories(table *schemas.Schema) bool {
 	return table.Grow
 }
 
-// MaxBatchRows returns the maximum number of rows in a batch. It limits the rows and their
-// predictions to about 256 KiB each.
+// MaxBatchRows returns the maximum number of rows in a batch. The limit keeps a batch's rows below
+// about 256 KiB, and likewise its predictions.
 func MaxBatchRows(s *schemas.Schema) int {
 	const values, maxRows, maxItems = 1 << 15, 2048, 100
 	predictions := s.Classes()
@@ -120,8 +120,8 @@ type Scorer struct {
 
 // StepRows returns the number of rows that Score passes to the model at a time.
 func StepRows(m *model.Model) int {
-	// Pass at most 64 rows at a time, because that is the limit for requests that ask for the
-	// reasons behind each prediction.
+	// Pass at most 64 rows at a time, because a request that asks for explanations of the
+	// predictions may not have more rows.
 	const values, maxRows = 1 << 18, 64
 	return min(max(values/max(m.Network.Inputs(), m.Network.Outputs()), 1), maxRows)
 }

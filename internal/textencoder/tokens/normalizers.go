@@ -62,8 +62,9 @@ func (n normalizer) types() string {
 	return strings.Join(types, ", ")
 }
 
-// readWordPieceNormalizers reads the normalisers that run before WordPiece. sentence-transformers
-// saves do_lower_case as a Lowercase step before the model's own normaliser.
+// readWordPieceNormalizers reads the normalisers that run before WordPiece. The model's own
+// normaliser may be preceded by a Lowercase step. That step is how the sentence-transformers
+// library saves its do_lower_case option.
 func (f *tokenizerJSON) readWordPieceNormalizers(c *Config) error {
 	rest := f.Normalizer.steps()
 	_, c.LowerFirst = rest.popIf("Lowercase")

@@ -11,9 +11,9 @@ import (
 	"choir.example/model"
 )
 
-// inputWarnings warns about columns that an imported model may receive in a different encoding than
-// it was trained on. Only a comparison with the original's predictions can confirm or rule this
-// out.
+// inputWarnings warns about columns whose encoding may differ from the one that an imported model
+// was trained on. The only way to be sure is to compare the predictions of the imported model with
+// those of the original model.
 func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []string) {
 	var names, words, withMissing, zeros []string
 	for _, in := range inputsOf(m.Schema, r.Codes) {
@@ -25,8 +25,8 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 		case byIndex && !in.hasNumericCategories():
 			words = append(words, in.Name)
 		}
-		// XGBoost treats zeros as missing if it was trained on a sparse matrix. Such a matrix has
-		// no column names, so warn about zeros only if the model file has no column names either.
+		// An XGBoost model that was trained on a sparse matrix treats zeros as missing. A sparse
+		// matrix has no column names, so warn about zeros only if the model file has none either.
 		if r.XGBoost && r.ByPosition && slices.ContainsFunc(rows, in.isZero) {
 			zeros = append(zeros, in.Name)
 		}

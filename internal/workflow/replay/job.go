@@ -2,9 +2,10 @@ package replay
 
 import "choir.example/internal/job"
 
-// AdaptJob modifies a job description for a replay. The job runs once per replayed period, and
-// publishes each release to all nodes at once. Nodes in a replay serve only the int8 or float32
-// variant, so the other variants are skipped or made as cheap to build as possible.
+// AdaptJob modifies a job description for a replay of historical data. The job runs once per
+// replayed period, and publishes each release to all nodes at once. Nodes in a replay serve only
+// the int8 or float32 variant. The other variants are therefore skipped, or built as cheaply as
+// possible.
 func AdaptJob(d *job.Description) {
 	d.Every, d.Publish, d.Canary, d.Where, d.Start = Day, "", 0, "", ""
 	d.Prune, d.StudentRows, d.StudentEpochs = 0, 1, 0

@@ -21,10 +21,12 @@ import (
 	"choir.example/simulate/report"
 )
 
-// runDir is the directory of one experiment run. It holds the experiment and the per-round results.
-// A finished run also has its final result and an HTML page. An unfinished run has a snapshot for
-// --resume. If it uses real coordinators and nodes (fidelity "system"), it also has their data.
-// Files are replaced atomically.
+// runDir is the directory of one experiment run. Its files are replaced atomically. It holds:
+//
+//   - the experiment and the per-round results
+//   - for a finished run, the final result and an HTML page
+//   - for an unfinished run, a snapshot for --resume, and the data of any real coordinators and
+//     nodes that the run uses
 type runDir struct {
 	path         string
 	system       bool // the run uses real coordinators and nodes (fidelity "system")
@@ -289,8 +291,8 @@ func (d *runDir) cleanUp() error {
 	return d.remove(snapshotFile, lockFile)
 }
 
-// resumeCleanUp removes the leftover files of a finished run whose process was killed while it was
-// deleting them.
+// resumeCleanUp finishes deleting the files that a completed run no longer needs. They are left
+// over if the run's process was killed during its own clean-up.
 func (d *runDir) resumeCleanUp() error {
 	if _, err := os.Stat(d.file(lockFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -14,8 +14,8 @@ import (
 // It adapts channel groups and channel ranges to the narrower layers. It also keeps the width of
 // layers that determine the output shape.
 //
-// Other architectures must not get these adjustments. Older versions of choir also derive student
-// models from them, and all versions must get the same result.
+// An architecture without those features must not get these adjustments. Older versions of choir
+// can also derive a student model from it, and all versions must derive the same one.
 func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
@@ -106,8 +106,8 @@ func (h halver) narrowLayer(i, channels int) {
 		l.Groups--
 	}
 	if l.Kind == "shuffle" && l.Groups == 1 {
-		// A shuffle layer leaves the channels in order if it has either one group or one group per
-		// channel. Use the second form.
+		// A shuffle layer with one group does not reorder the channels. Neither does one with a
+		// group per channel, so switch to that equivalent form.
 		l.Groups = channels
 	}
 	before := h.oldWidth[info.From[0]]

@@ -58,8 +58,8 @@ type step struct {
 	// gradients of the sums.
 	gates []float32
 	out   []float32
-	// State besides the output, such as an LSTM's cell state: `cell.saved` values per example and
-	// unit.
+	// `saved` holds the state other than the output, such as an LSTM's cell state. Its shape is
+	// cell.saved × examples × units.
 	saved     []float32
 	prevOut   []float32 // output of the previous step; nil in the first step
 	prevSaved []float32 // the previous time step's value of `saved`; nil in the first step
@@ -188,8 +188,8 @@ func (r *recurrent) init(params []float32, rng *rand.Rand) {
 type layerBuffers struct {
 	x    []float32 // the layer's input, with the shape time steps × examples × inputs
 	sums []float32 // pre-activation sums, with the shape time steps × examples × gateCols
-	// State besides the output, such as an LSTM's cell state: `cell.saved` values per time step,
-	// example and unit.
+	// `saved` holds the state other than the output, such as an LSTM's cell state. It has
+	// cell.saved values for each combination of time step, example and unit.
 	saved []float32
 	out   []float32 // the layer's output, with the shape time steps × examples × units
 	train bool

@@ -11,9 +11,9 @@ import (
 // constant.
 type Schedule struct {
 	Kind string `json:"kind,omitempty" yaml:"kind"` // One of constant (default), step or cosine.
-	// The number of epochs between rate changes, for kind step.
+	// For kind step: the number of epochs between changes of the learning rate.
 	Every int `json:"every,omitempty" yaml:"every"`
-	// The factor in (0, 1] by which each change multiplies the rate, for kind step.
+	// For kind step: the factor in (0, 1] by which the learning rate is multiplied at each change.
 	Factor float64 `json:"factor,omitempty" yaml:"factor"`
 	// The number of initial optimiser steps over which the rate rises linearly. It applies to all
 	// kinds.

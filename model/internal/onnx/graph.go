@@ -70,8 +70,8 @@ func (g *Graph) Op(kind string, in []string, attributes ...Attribute) string {
 	return out
 }
 
-// Unary and Binary add an operator without attributes that has one input or two inputs,
-// respectively.
+// Unary adds an operator with one input, and Binary adds one with two inputs. The operators have no
+// attributes.
 func (g *Graph) Unary(kind, x string) string     { return g.Op(kind, []string{x}) }
 func (g *Graph) Binary(kind, x, y string) string { return g.Op(kind, []string{x, y}) }
 
@@ -239,9 +239,9 @@ func (g *Graph) CastFloat(x string) string {
 	return g.Op("Cast", []string{x}, IntAttribute("to", int(Float)))
 }
 
-// An exported graph fails with an error if an id is outside its embedding table, whereas a
-// Predictor reads zeros. Negative ids count from the end of the table, as in ONNX's Gather: -1 is
-// the last row.
+// If an id is outside its embedding table, an exported ONNX graph fails with an error, whereas
+// choir's Predictor uses zeros. Negative ids count from the end of the table, as in ONNX's Gather
+// operator: -1 is the last row.
 
 // CastIDs converts v to int64, unless it already holds int64 ids.
 func (g *Graph) CastIDs(v Value) string {

@@ -5,7 +5,8 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// move emits the kernel for Move, which copies or adds short vectors.
+// move emits the assembly for kernel.Move, which copies short vectors or adds them to the
+// destination.
 func (g *generator) move() {
 	g.begin("move", "func(dst *float32, dstRow, dstColumn int, src *float32, srcRow, srcColumn int, rows, cols, n, add int)",
 		"implements Move; strides are in bytes.")

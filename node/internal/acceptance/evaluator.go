@@ -52,8 +52,8 @@ type Evaluator struct {
 	// returns true.
 	IsBusy func() bool
 	Log    *slog.Logger
-	// Personal returns the personal model of a release in use, or nil if there is none. The field
-	// is optional.
+	// Personal is an optional callback. It returns the personal model of a served release, or nil
+	// if there is none.
 	Personal func(release *model.Model) *personal.Model
 	// BeforeChange is called before a release is served, and before the release's local or personal
 	// model is replaced. The field is optional.
@@ -88,8 +88,8 @@ func (e *Evaluator) Results() []Result {
 			m, _ = e.Server.Model(all[i].Model)
 		}
 		if m == nil || e.PersonalModel(m) == nil {
-			// The node is not serving a personal model, and may have deleted it, so omit the saved
-			// metric.
+			// The node is not serving a personal model, and may have deleted the one that it had.
+			// Omit that model's saved metric.
 			all[i].Personal = nil
 		}
 		if m != nil && e.TableOf(m) == nil {
@@ -120,10 +120,11 @@ type Size struct {
 	Loading int64 `json:"loading"`
 }
 
-// Largest returns, by model name, the memory size to use in place of the served release's real
-// size. A model has an entry if the node chose its release by evaluating several releases on
-// protected rows. That choice must stay secret, and the real size could reveal it. The entry is
-// therefore the size of the largest of those releases.
+// Largest returns, by model name, a memory size to use instead of the served release's real size.
+//
+// A model has an entry if the node evaluated several of its releases on protected rows. Which
+// release the node chose must stay secret, and the real size could reveal it. The entry is
+// therefore the size of the largest evaluated release.
 func (e *Evaluator) Largest() map[string]Size { return e.results.largest() }
 
 // SetLargest sets the size that Largest returns for a model. The zero Size removes the entry.
@@ -150,11 +151,11 @@ func (e *Evaluator) RecordServing(m *model.Model, b Basis) {
 	}
 }
 
-// Basis returns the settings that select the rows on which the model's served release is evaluated.
+// Basis returns the row selection that is used to evaluate the served release of a model.
 func (e *Evaluator) Basis(model string) Basis { return e.results.get(model).Basis }
 
-// RefusedBasis returns the settings that select the rows on which the model's last rejected release
-// is evaluated.
+// RefusedBasis returns the row selection that is used to evaluate the last rejected release of a
+// model.
 func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.get(model).RefusedBasis }
 
 // ErrWorse is wrapped by the error that CheckWorse returns for a rejected release.
@@ -193,12 +194,11 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 }
 
 // whyWorse describes how much worse m performs than the release that is being served. It returns ""
-// if the difference, measured in standard errors, is below the given margin.
+// if the difference is less than `margin` standard errors.
 //
-// The second result reports whether the comparison was conclusive. It is false if the node cannot
-// read its rows or has too few. The exception is a job that has detected concept drift, for which a
-// comparison with too few rows still counts as conclusive. The node can then accept a release that
-// it rejected earlier on rows that are now outdated.
+// `conclusive` is false if the node cannot read its rows, or has too few of them. However, if the
+// job has detected concept drift, a comparison on too few rows counts as conclusive. This lets the
+// node reverse a rejection that was based on outdated rows.
 func (e *Evaluator) whyWorse(
 	m *model.Model, b Basis, margin float64,
 ) (why string, conclusive bool) {

@@ -16,8 +16,8 @@ type PollRecorder struct {
 	Later chan *choirv1.Task
 }
 
-// Service returns a coordinator that returns one of the tasks per poll. After that, polls block
-// until their wait time elapses.
+// Service returns a fake coordinator that answers each poll with the next of the given tasks. When
+// no tasks are left, a poll blocks until it times out or a task arrives on p.Later.
 func (p *PollRecorder) Service(tasks ...*choirv1.Task) *Service {
 	return &Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
 		error) {

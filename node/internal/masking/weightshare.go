@@ -9,9 +9,10 @@ import (
 )
 
 // share returns the largest fraction of the group's sum that could come from this node. It also
-// returns an error if the fraction exceeds the node owner's limit. This check must happen before
-// the node masks its update. Once the update is uploaded, the other members can unmask the sum
-// without this node's consent.
+// returns an error if the fraction exceeds the node owner's limit.
+//
+// Call it before the node masks its update. Once the update is uploaded, the other members of the
+// group can unmask the sum without this node's consent.
 func (w *Work) share(j groupState) (float64, error) {
 	sum := updatecodec.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
 	return sum.MaxShare(), checkShare(sum, w.MaxShare)

@@ -245,11 +245,12 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 			return err
 		}
 		defer os.Remove(staged)
-		// Record this version as verified. A node with protected rows reports that version instead
-		// of the one that it serves.
+		// Record this version as verified. A node with protected rows reports its last verified
+		// version to the coordinators, rather than the version that it serves.
 		//
-		// This is skipped when a rejected release is evaluated again. The node may have reported a
-		// later version since then, and going back to this one would reveal the rejection.
+		// This step is skipped when a rejected release is evaluated again. The node may already
+		// have reported a later version, so reporting the older one again would reveal the
+		// rejection.
 		f.offers.markVerified(ref)
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)

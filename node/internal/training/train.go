@@ -166,9 +166,9 @@ func (w *Trainer) globalModel(
 	return m, s.checkArchitecture(t.Model, m.Network)
 }
 
-// prepareFromTensors prepares training for a job that has no schema and so does not read the node's
-// tables. The examples come either from a simulation, which provides no validation split, or from
-// an external trainer's own data.
+// prepareFromTensors prepares training for a job that has no schema. Such a job does not read the
+// node's tables. Its examples come from a simulation or from an external trainer's own data. A
+// simulation provides no validation split.
 func (w *Trainer) prepareFromTensors(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
 ) (none model.Evaluation, err error) {
@@ -275,9 +275,9 @@ func (w *Trainer) evaluateCandidate(
 		return w.review(ctx, t, s, m, r)
 	}
 	if m.Schema.Digest() != s.Schema.Digest() {
-		// The model has an older schema, so evaluate it with w.review, which supports that.
-		// w.review also collects concept drift statistics. They are not needed here, so a temporary
-		// reviewer receives them.
+		// The model has an older schema, which only w.review can evaluate. That method also
+		// collects concept drift statistics. These are not needed here, so pass it a temporary
+		// reviewer.
 		return w.review(ctx, t, s, m, &reviewer{unit: r.unit})
 	}
 	return w.evaluateModel(ctx, t, s, m)

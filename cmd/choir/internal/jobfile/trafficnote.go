@@ -10,9 +10,9 @@ import (
 	"choir.example/internal/protocol"
 )
 
-// TrafficNote returns an estimate of each node's network traffic per training round. It suggests
-// the adaptive codec if that would save seconds of transfer time. It returns "" if the job has no
-// rounds or its model is not known yet.
+// TrafficNote returns an estimate of each node's network traffic per training round. The note
+// suggests the adaptive codec if that would shorten the transfers by seconds. The result is "" if
+// the job has no rounds or its model is not known yet.
 func (s *Submission) TrafficNote() string {
 	j, err := jobspec.Parse(s.Spec, nil)
 	if err != nil || s.Spec.Rounds == 0 {
@@ -37,8 +37,8 @@ func (s *Submission) TrafficNote() string {
 	return note
 }
 
-// withCodec returns the job with the adaptive codec enabled. ok is false if the job file sets
-// compression or has settings that exclude the codec.
+// withCodec returns the job with the adaptive codec enabled. `ok` is false if the job file chooses
+// its own compression, or has settings that are incompatible with the codec.
 func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || s.setsCompression() ||

@@ -74,8 +74,9 @@ func (e imageInliner) Import(
 	return got, err
 }
 
-// saveDialect saves the file's format options in the table, and returns the notes to print about
-// them. The rows are already stored, so a failure produces a note rather than an error.
+// saveDialect saves the file's format options in the table, and returns notes about them for the
+// user. If saving fails, it returns a note rather than an error, because the file's rows have
+// already been imported.
 func (e imageInliner) saveDialect(ctx context.Context, read validate.Skipped) []string {
 	if err := e.SetDialect(ctx, *read.Dialect); err != nil && len(read.Notes) > 0 {
 		return []string{"pass the format flags again next time, because they could not be saved in " +

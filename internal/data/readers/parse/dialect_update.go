@@ -17,12 +17,14 @@ import (
 // could be read either way is rejected.
 
 // updateForm returns the new saved values of one format option, such as the date order, after a
-// file was imported. `usual` is the table's usual value. `odd` is the value of a recent file that
-// deviated from it, if any. `shown` is the imported file's value, or empty if the file did not
-// reveal it.
+// file was imported. Its arguments are:
 //
-// If `shown` matches a saved value, or none is saved, it becomes the only saved value. Otherwise it
-// replaces `odd`.
+//   - `usual`: the table's usual value
+//   - `odd`: a different value that a recent file used, if any
+//   - `shown`: the imported file's value, or "" if that is unknown
+//
+// If `shown` matches a saved value, or no value is saved, it becomes the only saved value.
+// Otherwise it replaces `odd`.
 func updateForm(usual, odd, shown string) (_, _ string) {
 	switch {
 	case shown == "":
@@ -33,18 +35,18 @@ func updateForm(usual, odd, shown string) (_, _ string) {
 	return usual, shown
 }
 
-// updateNumbers updates the table's saved number format after a file was imported. If the file has
-// the same decimal separator and field separator as a saved format, the table keeps only the file's
-// format. Otherwise the table keeps both its usual format and the file's, until a later file shows
-// which one applies.
+// updateNumbers updates the table's saved number formats after a file was imported. If the file's
+// decimal and field separators match a saved format, the file's format becomes the only saved one.
+// Otherwise it is saved next to the usual format, until a later file shows which of the two
+// applies.
 func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	agrees := func(separator, form string) bool {
 		return form != "" && separator == s.separator &&
 			dialects.HasDecimalComma(form) == dialects.HasDecimalComma(s.form)
 	}
 	switch {
-	// The file has no field separator, so it is Parquet, a workbook or JSON. Keep the number format
-	// that was saved from CSV files, unless the user has set one explicitly.
+	// The file has no field separator, so it is Parquet, a workbook or JSON. The user has not
+	// specified a number format either. Keep the number format that was saved from CSV files.
 	case s.separator == "" && !s.given && d.Separator != "":
 	case d.Numbers == "":
 		d.Separator, d.Numbers = s.separator, s.form
@@ -120,18 +122,19 @@ func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 	return x[0] == 1, err == nil
 }
 
-// rulesOut reports whether the file's labels prove that the file is not in the format `odd`. That
-// is the format of an earlier file that deviated from the table's usual format. One label that is
-// valid in the usual format but not in `odd` is enough.
+// rulesOut reports whether the file's labels prove that the file is not in the format `odd`. This
+// is the case if any label is valid in the table's usual format but not in `odd`.
+//
+// `odd` is the format of an earlier file that deviated from the usual format.
 func (w *labelWords) rulesOut(odd dialects.OddForms) bool {
 	_, yes := readLabel(odd, w.yes)
 	_, no := readLabel(odd, w.no)
 	return w.usedYes && !yes || w.usedNo && !no
 }
 
-// isAmbiguous reports whether the file's labels have two possible meanings. They do if they are
-// valid in both of the table's saved formats, but the formats disagree on which label means true.
-// `odd` is the saved format that differs from the usual one.
+// isAmbiguous reports whether the file's labels can be read in two ways. A table can have two saved
+// formats: its usual one and a deviating one (`odd`). The labels are ambiguous if both formats
+// accept them but disagree on which label means true.
 func (w *labelWords) isAmbiguous(odd dialects.OddForms) bool {
 	yes, _ := readLabel(odd, w.yes)
 	no, _ := readLabel(odd, w.no)

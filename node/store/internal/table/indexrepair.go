@@ -71,7 +71,7 @@ func (tx *Tx) writeIndex(name string, entries *sorter.Sorter) (recovered int, er
 type IndexRepair struct {
 	Name  string // internal name of the index; DescribeValue makes it readable
 	Lossy bool   // some entries are lost permanently
-	// Share is the fraction of the row key space in which index entries may have been lost. It is
+	// Share is the fraction of all possible row keys whose index entries may have been lost. It is
 	// set only for the index of row keys.
 	Share float64
 }

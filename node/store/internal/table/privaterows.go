@@ -26,9 +26,9 @@ func CheckStableSplit(st *engine.State) error {
 	return nil
 }
 
-// TrainsPrivately reports whether a differentially private job trains on the rows of a block. It is
-// true if the import that created the block assigns any rows to the training split. Even then, the
-// job skips the block's test rows.
+// TrainsPrivately reports whether a differentially private job trains on a block. This is the case
+// if the block's import assigns any rows to the training split. The job still skips any test rows
+// in the block.
 func TrainsPrivately(st *engine.State, b *engine.Block) bool {
 	return st.Import(b.ImportID).Shares.Train > 0
 }

@@ -27,8 +27,8 @@ type RowPass struct {
 	*Tx
 	ctx context.Context
 	// WholeOwners is true if the pass always hides or removes all rows of a customer (owner)
-	// together. Per-customer history columns then need not be searched, because they repeat values
-	// only from the same customer's rows.
+	// together. The pass then does not have to search per-customer history columns for values of
+	// those rows. Such a history repeats values only from the same customer's rows.
 	WholeOwners bool
 	unread      error // error for the first unreadable block
 }
@@ -80,9 +80,9 @@ func (pass *RowPass) Scan(f func(b *engine.Block, row schemas.Row, m *engine.Met
 	})
 }
 
-// historiesWith prepares for hiding or removing the rows that the predicate selects. Other rows may
-// repeat their values in history columns (sequences of ids from earlier rows). The result
-// identifies those histories, so that they can be cleared.
+// historiesWith finds the histories that must be cleared when the rows that the predicate selects
+// are hidden or removed. A history column holds ids from earlier rows, so it can repeat values of
+// the selected rows.
 func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	histories := forget.HistoriesOf(pass.Schema())
 	if !pass.Schema().Gathers() || pass.WholeOwners && !forget.SharesHistories(pass.Schema()) {
@@ -122,9 +122,9 @@ func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 // HideOnly hides exactly the rows that the predicate selects, and commits. It sets the given bit of
 // Meta.Hidden in those rows, and clears that bit in all other rows.
 //
-// It also clears the history columns (sequences of ids from earlier rows) that may contain values
-// of the hidden rows. It does not clear them in feedback rows. A client may have supplied the
-// history of a feedback row, so that history could not be rebuilt later.
+// A history column holds ids from earlier rows. HideOnly clears the histories that may contain ids
+// from the hidden rows. It keeps the histories of feedback rows, because a client may have supplied
+// them and they could not be rebuilt.
 func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	histories, err := pass.historiesWith(hidden)
 	if err != nil {
@@ -150,10 +150,11 @@ func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	return pass.Commit()
 }
 
-// RemoveRows removes the rows that the predicate selects, and clears the history columns of other
-// rows that may contain their values. It returns the number of removed rows. An import that becomes
-// empty is removed too. However, an import that has lost rows to damage is kept, because those rows
-// may still be restored.
+// RemoveRows removes the rows that the predicate selects, and returns their number. In the
+// remaining rows, it clears the history columns that may contain values of the removed rows.
+//
+// An import that becomes empty is removed too. However, an import that has lost rows to damage is
+// kept, because those rows may still be restored.
 func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	histories, err := pass.historiesWith(gone)
 	if err != nil {
@@ -185,9 +186,9 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	return removed, nil
 }
 
-// DestroyRows removes the rows that the predicate selects, and the vocabulary entries that no other
-// row uses. It then commits, and destroys the encryption keys that could decrypt the removed rows
-// in an older copy of the file.
+// DestroyRows removes the rows that the predicate selects, along with the vocabulary entries that
+// only those rows use. It then commits and destroys the old encryption keys, so that the rows
+// cannot be decrypted from an older copy of the file.
 func (pass *RowPass) DestroyRows(gone Predicate) (int, error) {
 	pass.Destroy()
 	removed, err := pass.RemoveRows(gone)
