@@ -1,9 +1,9 @@
 package fedavg
 
-// TrimmedMean drops the f smallest and the f largest values of each coordinate and takes the mean
-// of the rest (Yin et al. 2018, Algorithm 1, option II, with β = f/n). Weights are ignored.
+// TrimmedMean drops the F smallest and the F largest values of each coordinate, and takes the mean
+// of the rest (Yin et al. 2018, Algorithm 1, option II, with β = F/n). Weights are ignored.
 type TrimmedMean struct {
-	F int // number of Byzantine nodes to tolerate, fewer than half
+	F int // number of Byzantine nodes to tolerate; less than half of all nodes
 }
 
 // Check implements Rule.

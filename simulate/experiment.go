@@ -34,8 +34,8 @@ type Experiment struct {
 	// Named strings, numbers and booleans that are passed to the trainer, as in a job.
 	Settings map[string]any `json:"settings,omitempty" yaml:"settings"`
 
-	// Maximum number of rounds. The default is 20. If the experiment takes its default settings
-	// from those of a job, it also uses the job's default number of rounds.
+	// Maximum number of rounds. The default is 20, except that an experiment that uses a job's
+	// default settings runs as many rounds as that job would.
 	Rounds    int       `json:"rounds,omitempty" yaml:"rounds" usual:"20"`
 	StopEarly StopEarly `json:"stop_early,omitzero" yaml:"stop_early"`
 	// Which round's model is the result: last (the default) or best.
@@ -55,8 +55,8 @@ type Experiment struct {
 	Own Own `json:"-" yaml:"-"`
 }
 
-// Own holds custom components of an experiment. For a nil field, the experiment uses the built-in
-// component that its settings name.
+// Own holds an experiment's custom components. If a field is nil, the experiment's settings select
+// a built-in component instead.
 type Own struct {
 	Strategy  fedavg.Strategy
 	Rule      fedavg.Rule

@@ -15,12 +15,12 @@ import (
 )
 
 // Evaluation holds a model's evaluation counts, summed over all nodes that had examples to
-// evaluate. Nodes is the number of these nodes. If there are fewer of them than the minimum cohort,
-// all fields are left empty to protect their privacy. Nodes is also 0 if the model was evaluated on
-// public rows.
+// evaluate. The Nodes field is the number of these nodes, or 0 if the model was evaluated on public
+// rows. If fewer nodes than the minimum cohort had examples, all fields are left empty to protect
+// those nodes' privacy.
 //
-// To save space, the histograms (Positives and Negatives) and Sums are dropped once they are no
-// longer needed. AUC and Values are kept.
+// To save space, the fields Positives, Negatives and Sums are cleared once they are no longer
+// needed. The AUC and Values fields are kept.
 type Evaluation struct {
 	Nodes, Examples, Correct, Loss int64
 	Positives, Negatives           []int64 `json:",omitempty"`
@@ -79,7 +79,7 @@ func (e Evaluation) Better(labelTask task.Task, than Evaluation) bool {
 	return task.Better(labelTask, e.Figures(labelTask), than.Figures(labelTask))
 }
 
-// dropHistograms drops the histograms and Sums, which are by far the largest fields.
+// dropHistograms clears the fields Positives, Negatives and Sums, which are by far the largest.
 func (e *Evaluation) dropHistograms() { e.Positives, e.Negatives, e.Sums = nil, nil, nil }
 
 // readEvaluation validates the summed evaluation in a Raft command and converts it to an

@@ -21,28 +21,29 @@ import (
 // has uploaded a model or rolled back. A node remains a backer even if it misses a release.
 // Otherwise the required number of nodes could halve with each release.
 
-// Backers tracks the nodes that have evaluated a model's releases and are neither revoked nor
-// absent for too long. At least half of them must evaluate a recurring job's new model before it is
-// released.
+// Backers tracks the nodes that have evaluated a model's releases, apart from those that are
+// revoked or have been absent for too long. A recurring job can release a new model only if at
+// least half of these nodes have evaluated it.
 type Backers struct {
 	// Nodes maps each backer (a node that has evaluated this model) to the start of its current
 	// absence, in Unix milliseconds. An absence starts with the first run that the node misses. The
 	// value is 0 if the node is not absent.
 	Nodes map[string]int64 `json:",omitempty"`
-	// Count is the largest number of evaluating nodes that had validation rows in a single run.
-	// Only a count is kept, because the log does not record which nodes had such rows.
+	// Count is the largest number of nodes that have evaluated any one run on validation rows.
+	// Their names are not kept, because the log does not record which nodes had validation rows.
 	Count int64 `json:",omitempty"`
-	// Short is the time since which too few nodes have evaluated the job's runs to allow a release
-	// (see RunHeld), in Unix milliseconds. It is 0 if enough nodes evaluated the last run.
+	// Short is the time at which the current shortage of evaluating nodes began, in Unix
+	// milliseconds. Such a shortage blocks releases (see RunHeld). Short is 0 if enough nodes
+	// evaluated the last run.
 	Short int64 `json:",omitempty"`
 	// Judged is the time at which the last run was evaluated, in Unix milliseconds. It is used to
-	// detect a long gap between runs. Only part of such a gap counts as a node's absence (see
-	// maxAbsenceStep).
+	// measure the gap between two runs, because a gap adds at most maxAbsenceStep to the time for
+	// which a node has been absent.
 	Judged int64 `json:",omitempty"`
 }
 
-// DefaultSeen is the default time for which a node counts as recently seen after its last contact.
-// A job can override it.
+// DefaultSeen is the default of a job's `seen` setting, which says how long after its last contact
+// a node still counts as recently seen.
 const DefaultSeen = 24 * time.Hour
 
 // absenceTimeout returns how long a node may miss a job's runs before its evaluation is no longer
@@ -53,19 +54,20 @@ func absenceTimeout(spec *choirv1.JobSpec) int64 {
 	return max(14*seen, 3*int64(spec.EveryMs))
 }
 
-// maxAbsenceStep returns the most time that one gap between runs can add to a node's absence, in
-// milliseconds. With this limit, a node must miss at least four runs before it reaches
-// absenceTimeout and is removed from the model's [Backers]. Otherwise a single long gap could
-// remove it, for example if the job was on hold or the leader's clock jumped.
+// maxAbsenceStep returns the maximum time that one gap between runs can add to a node's absence, in
+// milliseconds. A node is removed from the model's [Backers] when its absence reaches
+// absenceTimeout. This limit ensures that the node has missed at least four runs by then. Without
+// it, one long gap would be enough, for example if the job was on hold or the leader's clock
+// jumped.
 func maxAbsenceStep(spec *choirv1.JobSpec) int64 { return (absenceTimeout(spec) + 2) / 3 }
 
-// backers returns a copy of a model's [Backers], the nodes that have evaluated its releases, as of
-// the given time. The copy omits nodes that are revoked or have been absent for too long. The
-// second result is the number of revoked nodes that were omitted.
+// backers returns a copy of a model's [Backers], the nodes that have evaluated its releases. The
+// copy omits nodes that are revoked, or have been absent for too long at the given time. The second
+// result is the number of revoked nodes.
 //
-// Members of the job's fixed sets are never omitted for being absent. One absent member prevents
-// its whole set from reporting, so the other members would wrongly look absent too. They stay in
-// the result until an operator regroups the job.
+// A member of a fixed set is not omitted for being absent, until an operator regroups the job. The
+// reason is that a whole set cannot report if one member is absent, so the other members wrongly
+// look absent too.
 func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, left int64) {
 	b, known := s.Backers[spec.Model]
 	if !known {
@@ -97,8 +99,8 @@ func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, le
 	return b, left
 }
 
-// excuse moves the start of every node's absence forward by ms milliseconds, so that this time does
-// not count towards absenceTimeout. It moves b.Short forward too.
+// excuse shortens every node's recorded absence by ms milliseconds, by moving its start to a later
+// time. It also moves the start of any shortage of evaluating nodes (b.Short) by the same amount.
 func (b *Backers) excuse(ms int64) {
 	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
 		if b.Nodes[name] > 0 {
@@ -153,12 +155,12 @@ func (s *State) quorum(b Backers, spec *choirv1.JobSpec, there map[string]bool) 
 }
 
 // evaluators returns the nodes that are credited with evaluating a job's run, and an estimate of
-// how many of them had validation rows. `measured` is the number of nodes that did take part and
-// had such rows.
+// how many of them had validation rows. `measured` is the number of actual participants that had
+// validation rows.
 //
-// A round may invite only a sample of the available nodes. If the round reaches at least half of
-// its goal, the uninvited nodes are credited too. In a masked job, a member of a fixed set is
-// credited only together with the rest of its set.
+// An evaluation round may invite only a sample of the available nodes. If it receives at least half
+// of the updates that it waits for, the uninvited nodes are credited too. In a masked job, a member
+// of a fixed set is credited only together with the rest of its set.
 func (j *Job) evaluators(
 	spec *choirv1.JobSpec, measured int64,
 ) (nodes map[string]bool, count int64) {
@@ -230,9 +232,9 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 }
 
 // recordEvaluators checks that enough backers have evaluated the job's new model. Backers are the
-// nodes that evaluated earlier releases (see [Backers]). If too few have, it returns the reason for
-// not releasing the model. Otherwise it adds the run's evaluators to the backers and returns nil.
-// In both cases, it records which backers were absent.
+// nodes that evaluated earlier releases (see [Backers]). If the check fails, it returns the reason
+// for not releasing the model. Otherwise it adds this run's evaluating nodes to the backers and
+// returns nil. In both cases, it records which backers were absent.
 //
 // `measured` is the number of nodes that had validation rows.
 func (t *transition) recordEvaluators(
@@ -247,10 +249,10 @@ func (t *transition) recordEvaluators(
 		b = Backers{}
 	}
 	q := t.quorum(b, spec, evaluators)
-	// All the required nodes (backers) have evaluated this run. b.Count may still be too high,
-	// because nodes may have been revoked or lost their validation rows. Subtract the revoked
-	// nodes. If releases have been blocked for the whole absence timeout, lower b.Count to this
-	// run's count.
+	// No required node was absent from this run, but the expected number of evaluating nodes
+	// (b.Count) may be too high. Some nodes may have been revoked, so subtract them. Others may
+	// have lost their validation rows. So if releases have been blocked for a whole absenceTimeout,
+	// lower b.Count to this run's count.
 	if len(q.missing) == 0 && count > 0 {
 		if b.Short > 0 && now-b.Short >= absenceTimeout(spec) {
 			left = b.Count
@@ -284,8 +286,10 @@ func (t *transition) recordEvaluators(
 
 // ignoresEarlierEvaluators reports whether a recurring job may release a model without the usual
 // quorum. Normally, half of the nodes that evaluated earlier releases must evaluate the new one
-// (see [Backers]). The job is exempt if no release is served, or if the job was submitted to
-// replace a release that it cannot compare with its own model.
+// (see [Backers]). The job is exempt in two cases:
+//
+//   - No release is being served.
+//   - The job was submitted to replace a release that cannot be compared with the job's model.
 func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 	if spec.EveryMs == 0 || !j.Served.IsZero() {
 		return false
@@ -296,16 +300,16 @@ func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
 }
 
 // WhyTooFew explains why the leader should skip a job's next run, or returns "" if the run should
-// take place. A run is skipped if too few nodes evaluated the last run (see [RunHeld]) and there
-// are still too few online.
+// take place. A run is skipped if too few nodes evaluated the last run (see [RunHeld]) and too few
+// are online now.
 //
-// A missing node stops being required after a timeout. Absences are recorded only at the end of a
-// run, so some runs must take place even with too few nodes. There are two such cases:
+// There are two exceptions. They let offline nodes eventually time out, since absences are recorded
+// only at the end of a run:
 //
-//   - The job's interval (every_ms) has passed since the last run, and a missing node's absence has
-//     not been recorded yet.
-//   - maxAbsenceStep has passed since the last run, and a missing node can time out because it is
-//     in no fixed set.
+//   - An offline node has not been recorded as absent yet. The run then takes place at the job's
+//     normal interval (every_ms).
+//   - An offline node is in no fixed set, and so can time out. The run then takes place once
+//     maxAbsenceStep has passed since the last run.
 func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
 	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
 		return ""
@@ -350,8 +354,9 @@ func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
 		"cluster revoke NAME", names, patience)
 }
 
-// resetAbsences restarts the absence timeout of all nodes in the model's [Backers], because they
-// cannot have missed a run while the job was paused or stopped.
+// resetAbsences clears the recorded absences of the nodes that have evaluated the job's model (see
+// [Backers]). Time during which the job was paused or stopped must not count as an absence, because
+// there were no runs to miss.
 func (t *transition) resetAbsences(j *Job) {
 	spec := j.MustSpec()
 	b, known := t.Backers[spec.Model]

@@ -16,8 +16,8 @@ import (
 //   - the best round's float32 model, if the job releases its best round;
 //   - the model that is currently served, if there is one.
 //
-// The result is empty if the job does not support this comparison (a review). `sets` is true if the
-// job starts to use fixed sets in this round.
+// The result is empty if the job does not support reviews. The `sets` argument says whether the job
+// starts to use fixed sets in this round.
 func (j *Job) Reviewable(
 	spec *choirv1.JobSpec, candidates []Digest, sets bool,
 ) (reviewed []uint32, againstServed bool) {
@@ -75,8 +75,7 @@ func (j *Job) closeReview(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound
 
 // WinnerPlace returns the index in Review.Models of the model that is proposed for release
 // ([Job.Winner]). `againstServed` is true if the last element of Review.Models is the served model.
-// `ok` is true only if the run's evaluation round has closed and the nodes compared the models in
-// it.
+// `ok` is true only if the run's evaluation round has closed and included a review.
 func (j *Job) WinnerPlace(spec *choirv1.JobSpec) (at int, againstServed, ok bool) {
 	w, _, ok := j.Winner(spec)
 	if !ok || j.Review == nil {

@@ -21,8 +21,7 @@ const (
 	awaitingRows = 10
 	approvedRows = 25
 	orderRows    = 25
-	// maxNamedNodes is the maximum number of nodes that a row lists as not having carried out an
-	// erasure or recall order.
+	// maxNamedNodes limits how many node names are shown for an unfinished erasure or recall order.
 	maxNamedNodes = 20
 	// periodLines is the maximum number of lines that show a node's privacy spending by period. The
 	// node's own page lists every period.
@@ -155,9 +154,9 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 	return rows, p
 }
 
-// orderAdvice returns advice on how to complete the erasure and recall orders shown on the page. It
-// adds a note that counts the erasure orders that nodes confirmed under the rules of an older
-// version of choir. The page does not list those orders.
+// orderAdvice returns advice on how to complete the erasure and recall orders shown on the page.
+// The page omits erasure orders that nodes confirmed under the rules of an older version of choir.
+// If there are any, the advice says how many.
 func orderAdvice(s *state.State, shown []orderRow) []string {
 	var orders []oversight.Order
 	for _, row := range shown {

@@ -17,9 +17,9 @@ type OutsideRounds struct {
 	// Disclosures.
 	SwitchedOff []string `json:"switched_off"`
 
-	// Allowed is true if the officers' policy allowed nodes to send this information at some time
-	// in the report's date range. Forbidden is true if the policy forbade it at some time. Both are
-	// true if the policy changed.
+	// Allowed is true if the officers' policy allowed nodes to send the information in Disclosures
+	// at some time in the report's date range. Forbidden is true if the policy forbade it at some
+	// time. Both are true if the policy changed.
 	Allowed   bool `json:"allowed"`
 	Forbidden bool `json:"forbidden"`
 	// Changes lists the policy decisions that allowed or forbade sending the information in
@@ -86,10 +86,10 @@ func newOutsideRounds() OutsideRounds {
 	}
 }
 
-// readOutsideRounds updates the report's OutsideRounds section for one audit record. It tracks
-// whether the policy forbids sending information such as live metrics, and which nodes have trained
-// in masked or private rounds. It relies on the builder's other read methods, which must process
-// the record first.
+// readOutsideRounds updates the report's OutsideRounds section from one audit record. It tracks
+// whether the policy forbids nodes to send information such as live metrics. It also notes which
+// nodes have trained in masked or private rounds. Call it after the builder's other read methods
+// have processed the record.
 func (r *builder) readOutsideRounds(record audit.Record) {
 	o := &r.OutsideRounds
 	forbids := r.policy != nil && r.policy.Epsilon != "" || r.requiredMasks != audit.Masks{}
@@ -114,8 +114,8 @@ func (r *builder) readOutsideRounds(record audit.Record) {
 	}
 }
 
-// recordPolicy sets Allowed or Forbidden, according to the current policy. It is called for each
-// policy that was in force during the report's date range.
+// recordPolicy sets o.Allowed or o.Forbidden to true, according to the current policy. It is called
+// for each policy that was in force during the report's date range.
 func (o *OutsideRounds) recordPolicy() {
 	o.Allowed, o.Forbidden = o.Allowed || !o.forbids, o.Forbidden || o.forbids
 }

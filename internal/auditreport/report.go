@@ -41,8 +41,8 @@ type Report struct {
 	To      string `json:"to,omitempty"`
 
 	AsOf string `json:"as_of,omitempty"` // the log's last day
-	// AsOfBasis says who vouches for the date in the AsOf field. It is either empty or the constant
-	// SignersClaim.
+	// AsOfBasis says who vouches for the log's last date (Report.AsOf). Its value is either "" or
+	// [SignersClaim].
 	AsOfBasis string `json:"as_of_basis,omitempty"`
 
 	Summary []Finding `json:"summary"`
@@ -85,8 +85,8 @@ type Event struct {
 	Day    string `json:"day,omitempty"`
 	Record int    `json:"record"`
 	Text   string `json:"text"`
-	// Time (in RFC 3339) is when a person performed the action, and By is that person. They are set
-	// only for actions recorded under protocol version 3 or later.
+	// Time says when a person performed the action, in RFC 3339 format. The By field names that
+	// person. Both are set only for actions recorded under protocol version 3 or later.
 	Time string `json:"time,omitempty"`
 	By   string `json:"by,omitempty"`
 }
@@ -130,10 +130,12 @@ type Masks struct {
 // SharedNoise holds the epsilon limits of a job in which each node adds a share of the noise.
 type SharedNoise struct {
 	HideAmong int `json:"hide_among"`
-	// HonestPeers is the job's epsilon limit under the assumption that every aggregated sum
-	// includes at least HideAmong honest nodes, which add their shares of the noise.
+	// HonestPeers is the job's epsilon limit if enough nodes honestly add their shares of the
+	// noise. It assumes that every aggregated sum includes at least as many honest nodes as the
+	// HideAmong field specifies.
 	HonestPeers float64 `json:"epsilon_honest_peers"`
-	// Epsilon is the limit that still holds for a node if none of the other nodes is honest.
+	// Epsilon is the limit on a node's privacy loss that holds even if all other nodes are
+	// dishonest.
 	Epsilon float64 `json:"epsilon"`
 
 	// `entry` is the one-time privacy cost of joining the job, and `round` is the cost of each
@@ -166,7 +168,7 @@ type Round struct {
 	// of the noise. It is set only for jobs in which the nodes add the noise jointly.
 	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
 	Masking     *Masking           `json:"masking,omitempty"`
-	// Updates is the number of times that the job's terms were updated before this round.
+	// Updates counts the changes to the job's terms before this round.
 	Updates int `json:"updates,omitempty"`
 
 	maxEpsilon float64 // largest value in Epsilon

@@ -69,9 +69,9 @@ func jobMessages(job *choirv1.SubmitJobRequest) []*choirv1.PushRequest {
 	return all
 }
 
-// NextOfModel returns the next message of the model file from the stream that Push sends. If it
-// first receives chunks of the job's validation or public data set, it appends them to
-// job.Validation or job.Public.
+// NextOfModel returns the next chunk of the model file from the stream that Push sends. The stream
+// may first deliver chunks of the job's validation and public data sets. NextOfModel appends those
+// to job.Validation and job.Public.
 func NextOfModel(
 	stream interface {
 		Recv() (*choirv1.PushRequest, error)

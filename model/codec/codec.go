@@ -19,7 +19,7 @@ import (
 	"choir.example/model/kernel"
 )
 
-// MaxQ is the largest magnitude on any grid.
+// MaxQ is the largest absolute value that a quantised integer can have, on any grid.
 const MaxQ = 1 << 23
 
 // Int is the set of integer types that can be packed.

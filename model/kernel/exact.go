@@ -15,9 +15,10 @@ const dotPadding = 8
 // rows.
 func DotScratch(rows int) int { return rows * (DotColumns + dotPadding) }
 
-// AddDots adds the exact dot product of rows i and j to dst[i·len(x)+j], for all j ≤ i. dst has
-// len(x)×len(x) elements; those above the diagonal are not modified. All rows must have the same
-// length, at most DotColumns, and elements within ±2^23. scratch is overwritten.
+// AddDots adds the exact dot product of x[i] and x[j] to dst[i·len(x)+j], for all j ≤ i. dst is a
+// len(x)×len(x) matrix, whose elements above the diagonal are not modified. The rows of x must have
+// the same length, which must not exceed DotColumns. Their elements must be within ±2^23. The
+// scratch buffer is overwritten.
 func AddDots(dst []int64, x [][]int32, scratch []float64) {
 	n := len(x)
 	dst, scratch = dst[:n*n], scratch[:DotScratch(n)]

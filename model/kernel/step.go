@@ -4,8 +4,8 @@ package kernel
 type MomentumStep struct {
 	Keep  float32 // fraction of the velocity that is kept (the momentum)
 	Decay float32 // weight decay, added to the gradient
-	// FromV multiplies the velocity in the weight update. It is the learning rate for classical
-	// momentum, and the learning rate × Keep for Nesterov momentum.
+	// FromV is the coefficient of the velocity in the weight update. For classical momentum, it is
+	// the learning rate. For Nesterov momentum, it is the learning rate times the momentum (Keep).
 	FromV float32
 	// FromG multiplies the gradient in the weight update. It is the learning rate for Nesterov
 	// momentum, and 0 otherwise.

@@ -20,10 +20,10 @@ const (
 // JobUpdated records new terms for a recurring job, which take effect at its next run. It replaces
 // any earlier change that has not yet taken effect.
 //
-// Normally, the job may keep running under its current terms, even after an officer has approved
-// the new ones. That is not allowed if the new terms forbid something that the current terms allow
-// (see JobTerms.NarrowedBy). Once such a change is approved, no round may open until it takes
-// effect. The change can then no longer be replaced or withdrawn.
+// Normally, the job keeps running under its current terms in the meantime. The exception is a
+// change that forbids something that the current terms allow (see JobTerms.NarrowedBy). Once an
+// officer has approved such a change, it cannot be replaced or withdrawn, and no round may open
+// until it takes effect.
 type JobUpdated struct{ Terms JobTerms }
 
 // Kind returns KindJobUpdated.
@@ -32,12 +32,12 @@ func (*JobUpdated) Kind() Kind { return KindJobUpdated }
 func (r *JobUpdated) visit(v visitor) { r.Terms.visit(v) }
 
 // UpdateSettled records that a pending change of a job's terms (see JobUpdated) took effect, or
-// that an operator withdrew it. When the change takes effect, the job waits for its next run, and
-// its strategy state is reset.
+// that an operator withdrew it. A change that takes effect resets the state of the job's strategy.
+// The job then waits for its next run.
 type UpdateSettled struct {
 	Job       string
 	Withdrawn bool
-	Spec      [32]byte // digest of the job's specification from now on
+	Spec      [32]byte // digest of the job specification that applies after this record
 	// EndsApproval is true if the job loses its approval. This happens if the new terms allow more
 	// than the previous terms did, and no officer has approved the new terms.
 	EndsApproval bool
@@ -100,9 +100,11 @@ func (r *JobTerms) samePlan(o *JobTerms) bool {
 }
 
 // Covers reports whether an officer's approval of the current terms (r) also applies to the new
-// terms (next). That is the case if the new terms only read fewer columns, train less or add
-// protection. The new terms must have passed CheckUpdate. The coordinators' replicated state
-// machine (state.Apply) depends on Covers, so these rules must never change.
+// terms (next). It does if the only changes are fewer columns, less training or more protection.
+// The new terms must have passed CheckUpdate.
+//
+// These rules must never change, because the coordinators' replicated state machine (state.Apply)
+// depends on them.
 func (r *JobTerms) Covers(next *JobTerms) bool {
 	was, now := &r.Scope, &next.Scope
 	known := map[string]bool{}
@@ -225,9 +227,9 @@ func (l *Ledger) update(r *JobUpdated) {
 	}
 }
 
-// settle updates the privacy ledger when new terms of a private job take effect. Nodes draw fresh
-// noise after the settings change. The ledger therefore charges for the job's next attempt, even if
-// that attempt repeats an earlier round.
+// settle updates the privacy ledger when new terms of a private job take effect. After such a
+// change, nodes draw fresh noise even if they repeat a round. The job's next attempt therefore
+// spends privacy budget, even if it is a retry of an earlier round.
 func (l *Ledger) settle(r *UpdateSettled, inPlace bool) {
 	a := l.Accounts[r.Job]
 	if a == nil || r.Withdrawn {

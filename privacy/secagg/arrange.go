@@ -14,16 +14,17 @@ type LeftOut struct {
 	Reason string // human-readable explanation
 }
 
-// Arrange divides the nodes of a masked round into groups. Each node is described by a result of
-// ReadKeys, and the order of the nodes does not matter. Each group gets the weakest privacy
-// requirements (Terms) that satisfy the job and all members. Nodes are placed in this order:
+// Arrange divides the nodes of a masked round into groups. Each element of `nodes` comes from
+// ReadKeys, and their order does not matter. Each group gets the weakest privacy requirements
+// (Terms) that satisfy the job and all members. Nodes are placed in this order:
 //
-//   - Each list of names in `fixed` becomes a group with exactly those members, or no group at all.
+//   - Each list of names in `fixed` becomes a group with exactly those members, if that is
+//     possible. Otherwise those nodes are excluded.
 //   - Nodes that pin each other as trusted peers are kept together. A node that pins no peers stays
 //     with the nodes that pin it.
 //   - The other nodes are sorted by a hash of job and node name, and split into as few evenly sized
-//     groups as possible. The same nodes therefore form the same groups in every round. Shuffling
-//     them would give a coordinator more sums to subtract from each other.
+//     groups as possible. The groups thus stay the same while the participants do. New groups in
+//     each round would give a coordinator more sums to subtract from each other.
 //   - Each remaining node joins a group if the enlarged group still meets the requirements of all
 //     members. Otherwise the node is excluded.
 func Arrange(
@@ -77,9 +78,9 @@ type candidate struct {
 	// group. `former` lists the members of the fixed set that the node had before an operator
 	// regrouped the job.
 	fixedSet, former []*candidate
-	// hidden is true if this node has never sent an unmasked report, but other nodes have (see
-	// Sets.Plain). Those other nodes do not help to conceal this node's values in a sum, because a
-	// coordinator could subtract their unmasked reports.
+	// `hidden` is true if this node has never sent an unmasked report, but some other nodes have
+	// (see Sets.Plain). A coordinator could subtract unmasked reports from a sum, so their senders
+	// do not help to conceal this node's values.
 	hidden bool
 }
 

@@ -29,11 +29,11 @@ type Member struct {
 	Evaluated bool // whether the node has validation rows
 
 	channel, mask [32]byte // X25519 public keys for encrypting shares and for pairwise masks
-	// seedHash is the hash of the seed of the mask that only this node adds. It is used to verify
-	// the seed after it has been reconstructed from secret shares.
+	// seedHash is the hash of the seed that generates this node's own (non-pairwise) mask. It is
+	// used to verify the seed after it has been reconstructed from secret shares.
 	seedHash [32]byte
-	// signed is the encoding of the fields above, except Name, followed by the node's signature.
-	// The signature also covers the digest of the task.
+	// `signed` holds the encoded fields above (except Name), followed by the node's signature. The
+	// signature also covers the digest of the task.
 	signed []byte
 }
 
@@ -53,7 +53,7 @@ func (r *reader) member() Member {
 	return m
 }
 
-// keys returns the public keys that must not occur twice in a group.
+// keys returns the member's three public keys. No key may occur twice in a group.
 func (m *Member) keys() [3][32]byte { return [3][32]byte{[32]byte(m.Key), m.channel, m.mask} }
 
 // Announcement is a node's first message in a masked round, in decoded form. It holds the node's
@@ -80,10 +80,9 @@ func (m *Member) hint() uint64 { return hint(sha256.Sum256(m.Key)) }
 // hintsOf returns the list of pinned peers that a node reports to the coordinator. Each peer is
 // identified by the first 8 bytes of its key fingerprint.
 //
-// If there are more than maxHints peers, hintsOf keeps the peers whose fingerprints share the most
-// leading bits with the node's own fingerprint. Many nodes may pin the same long list. Those with
-// similar fingerprints then keep the same part of the list, and so still report each other as
-// pinned.
+// A list longer than maxHints is cut down to the peers whose fingerprints share the most leading
+// bits with the node's own. If many nodes pin the same long list, nodes with similar fingerprints
+// thus still report each other.
 func hintsOf(peers [][32]byte, own uint64) []uint64 {
 	hints := make([]uint64, len(peers))
 	for i, p := range peers {

@@ -16,8 +16,9 @@ import (
 const ProbeSize = sha256.Size + ed25519.SignatureSize
 
 // probePeers sets the size of the synthetic group in the masking test (see Node.MaskZeros). The
-// tested node adds this many pairwise masks, and subtracts the same number. Masks are applied in
-// batches of size `lanes`, so this value tests both a full and a partial batch.
+// tested node adds probePeers pairwise masks and subtracts another probePeers. Masks are applied in
+// batches, and probePeers is one more than the batch size (`lanes`). The test thus covers both a
+// full and a partial batch.
 const probePeers = lanes + 1
 
 // MaskZeros tests whether the node computes masks correctly, by masking a vector of zeros with

@@ -56,8 +56,8 @@ func (r *diskSpace) lastError() error {
 
 // CheckWritable returns the error that prevents blobs from being written to disk, or nil if the
 // disk is writable. After a failed write, it makes test writes of the same size to detect recovery.
-// It cannot wait for a real write, because the other coordinators take over this coordinator's work
-// while its disk is failing.
+// Test writes are needed because a coordinator with a failing disk gets no real blobs to write: the
+// other coordinators take over its work.
 func (s *Store) CheckWritable() error {
 	if bytes, due := s.space.due(time.Now()); due {
 		s.space.record(s.probe(bytes), bytes)

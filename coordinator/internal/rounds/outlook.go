@@ -26,20 +26,21 @@ type Outlook struct {
 	// with any reasons that they have given. Nodes that have spent their privacy budget are
 	// omitted, because stopping them is the purpose of the budget.
 	Excluded []*choirv1.NodeDecline
-	// WithoutSet lists the nodes that cannot join a fixed set until an operator runs choir job
-	// regroup. It omits the nodes in Excluded.
+	// WithoutSet lists the nodes that cannot join a fixed set until an operator runs `choir job
+	// regroup`. It omits the nodes that the Excluded field already lists.
 	WithoutSet []string
 	// Exposed lists the nodes that cannot safely join a fixed set, even after `choir job regroup`.
-	// The other members of the set have already sent their values unmasked. Subtracting those
-	// values from the set's sum would reveal the values of the listed nodes.
+	// Such a node would be in a set with nodes that have already sent their values unmasked.
+	// Subtracting those values from the set's sum would reveal the node's own values.
 	Exposed []string
 
 	// Available is the number of nodes that can participate in the next round, and Needed is the
 	// number that the round requires. Both are 0 if no round is pending, for example between the
 	// runs of a recurring job.
 	Available, Needed int
-	// WholeSets is true if Available counts only the members of complete fixed sets, because the
-	// next round or the run's evaluation requires complete sets.
+	// WholeSets is true if the node count in the Available field includes only members of complete
+	// fixed sets. This is the case if the next round or the run's evaluation requires complete
+	// sets.
 	WholeSets bool
 	// Missing lists the nodes that the job may invite but that are offline or cannot participate.
 	Missing []string
@@ -47,11 +48,11 @@ type Outlook struct {
 	// Budget explains why the privacy budget allows no further round. It is empty if a round is
 	// allowed.
 	Budget string
-	// Update explains why a pending change to the job's settings blocks the next round. It is empty
-	// if nothing is blocked.
+	// Update is a message that says why a pending change to the job's settings blocks the next
+	// round. It is empty if nothing is blocked.
 	Update string
-	// Quorum is set if the job stays idle because too few nodes evaluated its last run; see
-	// Rounds.WhyNoQuorum.
+	// Quorum explains why the job stays idle after too few nodes evaluated its last run. It is
+	// empty in all other cases. See Rounds.WhyNoQuorum.
 	Quorum string
 	// NoSet explains why a masked job's nodes cannot form their first fixed set. It is empty if
 	// they can.
@@ -136,9 +137,9 @@ func (rs *Rounds) failing(
 	return failing
 }
 
-// countNodes sets Available, Needed, WholeSets and Missing. A masked job may be able to train
-// without complete fixed sets, but it needs them to evaluate and release its model. If there are
-// too few complete sets, countNodes therefore reports that shortage.
+// countNodes sets the fields Available, Needed, WholeSets and Missing. A masked job needs complete
+// fixed sets to evaluate and release its model. countNodes therefore reports a shortage of complete
+// sets even if the job could train without them.
 func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses) {
 	spec := j.MustSpec()
 	_, kind, more := j.Next(spec)

@@ -9,10 +9,9 @@ import (
 	"choir.example/internal/job/updatecodec"
 )
 
-// PartialSums caches the sum of each batch of updates that this coordinator has committed. If this
-// coordinator is the leader, it can then add up the round without reading its own batches from the
-// blob store. It still has to read the other coordinators' batches, and all batches after a
-// restart.
+// PartialSums caches the sum of each batch of updates that this coordinator has committed. When the
+// leader adds up a round, it can then take its own batches from the cache instead of the blob
+// store. The cache does not include other coordinators' batches, and is lost in a restart.
 type PartialSums struct {
 	mu    sync.Mutex // guards the fields below
 	limit int        // maximum total size of an attempt's sums, in bytes
@@ -39,9 +38,9 @@ type PartialSum struct {
 // only so that the next batch can reuse its memory.
 var spareBatchID state.Digest
 
-// maxPartialSumBytes limits the memory for an attempt's cached batch sums. The first sum is cached
-// even if it is larger. The limit fits eight sums for a model with a million parameters, at eight
-// bytes per parameter. Batches whose sums are not cached are read from the blob store.
+// maxPartialSumBytes limits the memory for an attempt's cached batch sums. It is enough for eight
+// sums of a model with a million parameters, at eight bytes per parameter. The first sum is cached
+// even if it exceeds the limit. Batches whose sums are not cached are read from the blob store.
 const maxPartialSumBytes = 64 << 20
 
 // capacity returns how many sums of a round may be in memory at once.

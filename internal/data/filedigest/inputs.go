@@ -15,7 +15,8 @@ import (
 	"strings"
 )
 
-// Keys in a map of digests. See Trainer for the keys of a trainer's files.
+// These constants are the map keys for the digests of an experiment's inputs. The keys for a
+// trainer's files are described at [Trainer].
 const (
 	Data    = "data.path"
 	Test    = "data.test"
@@ -25,12 +26,12 @@ const (
 	OwnData = "own.data"
 )
 
-// Settings flattens an experiment into a map from dotted keys to values. For each input file, it
-// calls the `name` callback and stores the result in place of the file's path. Some inputs, such as
-// a text encoder, have no path in the experiment. For those, the callback receives an empty path.
+// Settings flattens an experiment into a map from dotted keys to values. It replaces the path of
+// each input file with the result of the `name` callback. For an input that has no path in the
+// experiment, such as a text encoder, the callback receives an empty path.
 //
-// The result omits the setting trainer.files, which says where a trainer exchanges models. If any
-// digests are given, the result also omits trainer.dir.
+// The result omits the setting `trainer.files`, which says where a trainer exchanges models. If any
+// digests are given, it also omits `trainer.dir`.
 func Settings(
 	experiment any, digests map[string]string, name func(key, path string) string,
 ) (map[string]string, error) {

@@ -12,10 +12,10 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// setZone sets the time zone of the draft's time column. Without a zone, features such as the hour
-// would depend on the UTC offset with which an instant is written. If the file's zone is unknown,
-// setZone chooses one that preserves the hours as written in the file, and adds a note for the
-// user.
+// setZone sets the time zone of the time column in a draft schema. Without a zone, the same instant
+// could yield different features, such as the hour, when written with different UTC offsets. If the
+// file's zone is unknown, setZone chooses one that preserves the hours in the file, and adds a note
+// for the user.
 func (d *drafter) setZone(out *Draft) {
 	columns := out.Schema.Columns
 	at := slices.IndexFunc(columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
@@ -73,8 +73,8 @@ func (o offsets) observe(text string) {
 }
 
 // likelyZones lists the time zones to try, in order of preference. They are the most populous zones
-// with daylight saving time, plus the fixed offset +03:00. That offset is preferred to
-// Europe/Athens, whose summer time it matches, because more people use it.
+// with daylight saving time, plus the fixed offset +03:00. In summer, Europe/Athens also has the
+// offset +03:00, but the fixed offset comes first because more people use it.
 var likelyZones = []string{"Europe/Berlin", "Europe/London", "+03:00", "Europe/Athens",
 	"America/New_York", "America/Chicago", "America/Los_Angeles", "America/Denver",
 	"Australia/Sydney", "Pacific/Auckland"}

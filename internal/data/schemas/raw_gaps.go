@@ -7,11 +7,11 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// WithGaps returns a copy of t that replaces missing values in the way that an imported model
-// expects. t must be statistics for a model that takes raw inputs.
+// WithGaps returns a copy of the statistics t that replaces missing values in the way that an
+// imported model expects. t must belong to a model that takes raw inputs.
 //
-// The `gaps` map gives the replacement value for each column name. That value is the constant of
-// the model's imputer. For a category column, it is instead the index after the last category.
+// `gaps` maps column names to replacement values. For a category column, the value is the index
+// after the last category. For other columns, it is the constant that the model's imputer fills in.
 // Columns that are not in the map keep their default replacement.
 func WithGaps(t *Statistics, gaps map[string]float32) *Statistics {
 	own := *t
@@ -41,9 +41,9 @@ func (t *Statistics) gapColumns() (columns []int) {
 	return columns
 }
 
-// writeGaps encodes the values that an imported model substitutes for missing inputs. Each column
-// is identified by its position among the model's inputs. Its position in the schema could change,
-// because the model may later get a schema with different key and owner columns.
+// writeGaps encodes the values that an imported model substitutes for missing inputs. It identifies
+// each column by its position among the model's inputs, not in the schema. Positions in the schema
+// can change, because the model may later get a schema with different key and owner columns.
 func (t *Statistics) writeGaps(w *canon.Writer) {
 	if t.gapColumns() == nil {
 		return

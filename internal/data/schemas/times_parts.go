@@ -86,8 +86,7 @@ func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error
 }
 
 // dayNumber reports whether text could be a spreadsheet serial date (days since 1900) between 1954
-// and 2119. Such numbers must not be mistaken for Unix seconds, which would put them all on 1
-// January 1970.
+// and 2119. If such a number were mistaken for Unix seconds, it would be read as 1 January 1970.
 func dayNumber(text string) bool {
 	var x float64
 	return isNumber(text, &x) && x >= 20_000 && x < 80_000

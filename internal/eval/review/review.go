@@ -1,8 +1,12 @@
-// Package review implements reviews: the statistics that nodes report in an evaluation round in
-// addition to the metrics. A review contains each model's loss by row age, its gain (how much lower
-// its loss is than the served model's, on the same rows), and counts of values that do not fit the
-// job's schema or statistics. Next uses the review to detect concept drift and plan the next run of
-// a recurring job.
+// Package review implements reviews: the extra statistics that nodes report in an evaluation round.
+// A review contains:
+//
+//   - each model's loss, broken down by the age of the rows;
+//   - each model's gain, which is the served model's loss minus this model's loss;
+//   - counts of values that do not fit the job's schema or column statistics.
+//
+// The function [Next] uses a review to detect concept drift and plan the next run of a recurring
+// job.
 //
 // Each node computes sums over its own rows (NodeReview). These sums are aggregated exactly, with
 // or without secure aggregation, and Layout.Read decodes the result:
@@ -18,9 +22,9 @@ import (
 // losses for each band separately. Band 0 holds the newest rows.
 const Bands = 25
 
-// BandEnd returns the fraction of a node's rows, in millionths, that are in the given age band or a
-// newer one. The fraction is 100% for the oldest band. Going towards the newest band, it halves
-// every two bands.
+// BandEnd returns the fraction of a node's rows that are in the given age band or a newer one, in
+// millionths. The result is 100% for the oldest band, 50% for the band two places newer, 25% for
+// the band four places newer, and so on.
 func BandEnd(band int) uint32 {
 	older := Bands - 1 - band
 	return [2]uint32{1_000_000, 707_107}[older%2] >> (older / 2)
@@ -51,8 +55,8 @@ type Review struct {
 	CheckedRows int64 `json:",omitempty"`
 	// WindowRows is the number of rows in the range that the run trains on (Plan.Train).
 	WindowRows int64 `json:",omitempty"`
-	// NewRows is the number of rows that arrived after the run's validation rows were selected (at
-	// the time Plan.Judge.At).
+	// NewRows is the number of rows that arrived after the run's validation rows were selected. The
+	// time of that selection is Plan.Judge.At.
 	NewRows int64 `json:",omitempty"`
 }
 
@@ -61,8 +65,8 @@ type Model struct {
 	// Ages summarises the model's loss on the validation rows, with one element for each age band,
 	// newest first. Bands with too few rows have been merged into older bands.
 	Ages []eval.Moments `json:",omitempty"`
-	// Gain summarises the served model's loss minus this model's loss, over the validation rows
-	// that the run uses. A positive mean shows that this model is better.
+	// Gain summarises how much lower this model's loss is than the served model's loss, on the
+	// run's validation rows. A positive mean shows that this model is better.
 	Gain eval.Moments `json:",omitzero"`
 	// WorseNodes is the number of nodes on which this model is significantly worse than the served
 	// model.

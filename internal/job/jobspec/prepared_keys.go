@@ -8,8 +8,9 @@ import (
 )
 
 // PreparedKeysDigest returns the digest that nodes sign when they exchange secure aggregation keys
-// for an attempt that has not started yet. It is used instead of WorkDigest. It covers the future
-// attempt, and the federation, job and round kind of task t. Unlike WorkDigest, it covers no model.
+// in advance, for an attempt that has not started yet. The digest covers that attempt, and the
+// federation, job and round kind of task t. It takes the place of WorkDigest, which also covers the
+// model.
 func PreparedKeysDigest(t *choirv1.Task, attempt *choirv1.RoundKey) [32]byte {
 	var w canon.Writer
 	w.String("choir/ahead/v1")

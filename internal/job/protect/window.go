@@ -10,8 +10,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Window returns the range of days whose rows are read by a round on the given day. For a job
-// without a window, the range covers all days.
+// Window returns the range of days whose rows a private job reads, for a round that runs on the
+// given day. For a job without a window, the range covers all days.
 func Window(p fedavg.Privacy, day dp.Day) dp.Window {
 	if p.Window == 0 {
 		return dp.Window{}
@@ -44,14 +44,14 @@ func NoisedCount(p fedavg.Privacy, units int, round uint64, random RandSource) N
 	return NoisedStats{Units: max(count[0], minUnits(p))}
 }
 
-// minUnits returns the number of rows or users at which a training step samples one of them on
-// average. In a job with a window, a node never reports a noised count below this minimum. This
-// lets the node participate even on days when it has no recent rows.
+// minUnits returns 1/SampleRate, rounded up. With this many rows or users, a training step samples
+// about one of them. In a job with a window, a node never reports a noised count below this
+// minimum. The node can thus participate even on days when it has no recent rows.
 func minUnits(p fedavg.Privacy) int64 { return int64(math.Ceil(1 / p.SampleRate)) }
 
 // countNoise returns the noise level for the count of rows or users that a node sends in each
-// round. With this noise, the counts of all rounds together cost less than half as much privacy
-// budget as the job's column statistics.
+// round. The level is chosen so that the total privacy cost of these counts is less than half the
+// cost of the job's column statistics.
 func countNoise(p fedavg.Privacy, rounds int) float64 {
 	noise := math.Ceil(1.5 * p.StatisticsNoise * math.Sqrt(float64(rounds)))
 	return min(max(noise, mechanism.CountNoise), mechanism.MaxCountNoise)

@@ -79,8 +79,8 @@ func (c *process) stop() (end string) {
 type outputTail struct {
 	pipe *os.File
 	done chan struct{}
-	// last holds the most recent output. Only the goroutine that reads the pipe may access it until
-	// done is closed.
+	// `last` holds the most recent output. Until the `done` channel is closed, only the goroutine
+	// that reads the pipe may access this field.
 	last []byte
 }
 

@@ -16,23 +16,25 @@ const (
 	// The scale factor of the residual trees has a normal prior with this mean and standard
 	// deviation.
 	priorStepMean, priorStepStdDev = .5, .5
-	// The scale factor of the residual trees is selected partly on training rows, which may be
-	// outdated. The factor is rejected if its validation loss is overruleZScore standard errors
-	// above that of the unmodified release. It is then selected again on the validation rows only.
+	// overruleZScore is the threshold for rejecting the selected scale factor of the residual
+	// trees. The selection relies partly on training rows, which may be outdated. If the factor
+	// raises the validation loss by more than this many standard errors, it is selected again on
+	// the validation rows only.
 	overruleZScore = 2
 	// With few validation rows, the best weight for the local trees is uncertain, so it is reduced.
 	// It is multiplied by n/(n+halfWeightRows), where n is the effective number of validation rows.
 	halfWeightRows = 100
-	// These constants limit how far the weight of the local trees is reduced. The reduction may
-	// raise the validation loss by at most shrinkageZScore standard errors, which corresponds to
-	// three standard errors of the weight. The limit applies only if there are at least minTestRows
-	// effective validation rows.
+	// When validation rows are few, the local trees get less than their best weight. These
+	// constants limit that reduction: it may raise the validation loss by at most shrinkageZScore
+	// standard errors. (This equals a change of three standard errors in the weight.) The limit
+	// does not apply with fewer than minTestRows effective validation rows.
 	minTestRows, shrinkageZScore = 20, 1.5
 )
 
-// heldOut holds the candidate predictions for one row that was not used for training. It has one
-// prediction for each scale factor of the residual trees, and one for each number of local trees. A
-// prediction is a number for regression, or the probability of the true class for classification.
+// heldOut holds the candidate predictions for one row that was not used for training. There is one
+// prediction for each candidate scale factor of the residual trees, and one for each candidate
+// number of local trees. For regression, a prediction is the predicted value. For classification,
+// it is the probability of the true class.
 type heldOut struct {
 	y        float32
 	residual [steps]float32
@@ -85,9 +87,8 @@ func (s *stepLosses) add(l label, a *heldOut) {
 	}
 }
 
-// addOutOfFold adds the losses of the rows that cross-validation excluded from the training of
-// booster b. `shared` holds the raw outputs of the federated model, which were the booster's
-// starting point.
+// addOutOfFold adds the losses of booster b on its held-out rows, which cross-validation excluded
+// from b's training. `shared` holds the federated model's raw outputs, from which b started.
 func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
 	k := b.label.Margins
 	trees, z := make([]float32, k), make([]float32, k)
@@ -118,9 +119,9 @@ func (s *stepLosses) mapStep(l label) int {
 	})
 }
 
-// selectBlend uses the given validation rows to select three settings: the scale factor of the
-// residual trees, the number of local trees, and their weight. The scale factor also depends on
-// outOfFold, which holds the cross-validated losses of the training rows.
+// selectBlend uses the given validation rows to select the scale factor of the residual trees, and
+// the number and weight of the local trees. For the scale factor, it also uses the cross-validated
+// losses of the training rows (outOfFold).
 func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	var newest stepLosses
 	y := make([]float32, len(rows))
@@ -133,9 +134,8 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	stepped := func(step int) blendPrediction {
 		return func(a *heldOut) float32 { return a.residual[step] }
 	}
-	// The residual trees may clearly increase the validation loss at the selected scale factor.
-	// That means that the training rows are outdated, so select the factor again on the validation
-	// rows only.
+	// If the selected scale factor gives a clearly higher validation loss than a factor of 0, the
+	// training rows are outdated. Select the factor again, on the validation rows only.
 	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) {
 		step = argmin(steps, func(i int) float64 { return newest.sums[i] })
 	}
@@ -181,8 +181,8 @@ func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {
 	return sum
 }
 
-// isWorse reports whether the predictor `one` is significantly worse on the rows than the predictor
-// `than`. Its mean loss must be higher by more than zScore standard errors.
+// isWorse reports whether the first predictor is significantly worse than the second on the given
+// rows. That is the case if its mean loss is higher by more than zScore standard errors.
 func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float64) bool {
 	var rise eval.Sample
 	for i := range rows {

@@ -60,8 +60,9 @@ func (a *Attempt) State(state string) string {
 	return state
 }
 
-// Summary describes the groups, their thresholds and their survivors in one line, such as "2 of 3
-// groups counted, thresholds 26 to 27, 130 of 151 survived". It returns "" if there are no groups.
+// Summary describes the secure aggregation groups in one line. It gives the number of groups, their
+// thresholds and their survivors, as in "2 of 3 groups counted, thresholds 26 to 27, 130 of 151
+// survived". It returns "" if there are no groups.
 func (a *Attempt) Summary() string {
 	if a == nil || len(a.Groups) == 0 {
 		return ""

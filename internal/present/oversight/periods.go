@@ -18,7 +18,7 @@ const UnitNote = "A row's period is the UTC day on which its key first reached t
 	"spent again if the customer buys at another node. The cap therefore does not bound such a " +
 	"customer's total privacy loss."
 
-// Period holds the epsilon spent by the rows that arrived in a range of days.
+// Period holds the privacy loss (epsilon) of the rows that arrived in a range of days.
 type Period struct {
 	FirstDay string  `json:"first_day"`
 	LastDay  string  `json:"last_day"`
@@ -61,8 +61,8 @@ func (p Period) Days() string {
 	return p.FirstDay + " to " + p.LastDay
 }
 
-// Spent formats the period's epsilon. It adds the prefix "up to" if the period combines several
-// periods.
+// Spent formats the period's epsilon. If p was merged from several periods, the text starts with
+// "up to".
 func (p Period) Spent() string {
 	if p.Merged {
 		return "up to " + FormatEpsilon(p.Epsilon)

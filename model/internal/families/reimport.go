@@ -75,10 +75,12 @@ func (c *Compiled) readVerbatim(g *onnxfile.Graph, params []float32) error {
 // firstMarker+i.
 const firstMarker = 1 << 23
 
-// readPermuted reads tensors that the export transposed, reordered or padded. To find out where
-// each parameter went, it exports a dummy model in which the bits of each parameter encode the
-// parameter's index. Each position in the dummy graph then identifies the parameter at the same
-// position in g. As a result, no layer has to implement the inverse of its export.
+// readPermuted reads the parameters from an ONNX graph g, in which the export may have transposed,
+// reordered or padded the tensors.
+//
+// To find out where each parameter went, it exports a dummy model in which each parameter's value
+// encodes its own index. The dummy graph then shows which parameter is at each position of g. This
+// way, no layer has to implement the inverse of its export.
 func (c *Compiled) readPermuted(g *onnxfile.Graph, params []float32) error {
 	for i := range params {
 		params[i] = math.Float32frombits(firstMarker + uint32(i))
@@ -122,9 +124,9 @@ func (c *Compiled) graphOf(params []float32) (*onnxfile.Graph, error) {
 	return onnxfile.Read(file, nil)
 }
 
-// dequantisedAxes maps the name of each int8 tensor to its quantisation axis, along which there is
-// one scale per index. Embedding tables have no entry, because no ONNX node dequantises them as a
-// whole; their axis is 0.
+// dequantisedAxes maps the name of each int8 tensor to its quantisation axis. Each index along that
+// axis has its own scale. Embedding tables are not in the map, because no ONNX operator dequantises
+// a whole table. Their axis is 0.
 func dequantisedAxes(g *onnxfile.Graph) map[string]int64 {
 	axes := map[string]int64{}
 	for _, n := range g.Nodes {

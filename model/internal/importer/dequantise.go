@@ -7,9 +7,9 @@ import (
 )
 
 // dequantisedGraph returns the float32 equivalent of an int8 graph exported by choir. It
-// dequantises the weights and bypasses the operators that quantise each layer's inputs. Most
-// exports are restored from their metadata instead, but image models exported by version 2 of choir
-// lack that metadata.
+// dequantises the weights and bypasses the operators that quantise each layer's inputs. It is
+// needed for image models exported by version 2 of choir, which lack the metadata from which other
+// exports are restored.
 func dequantisedGraph(g *onnxfile.Graph) *onnxfile.Graph {
 	plain, makers := *g, map[string]onnxfile.Node{}
 	plain.Nodes, plain.Constants = nil, maps.Clone(g.Constants)

@@ -85,7 +85,7 @@ func (c *call) checkCell() error {
 }
 
 // cellTensors returns the input weights, the recurrent weights and the bias of a recurrent layer.
-// choir keeps the gates in ONNX order, except in a GRU, and merges ONNX's two biases into one.
+// It merges ONNX's two biases into one. The gates stay in ONNX order, except for those of a GRU.
 func (c *call) cellTensors(inputs int) (tensors [][]float32, units int, err error) {
 	var both [2]value
 	for i := range both {

@@ -45,10 +45,10 @@ func (w *Matrix) MultiplyRows(dst, x []float32, rows int, e kernel.Epilogue) {
 	}
 }
 
-// MultiplyWindows computes dst = act(x·W + bias), where each row of x is one convolution window of
-// an image. The output image is `lines` pixels high and `rows` pixels wide. The matrix `a`
-// describes the windows for the first line of the output. The windows of each further line start
-// `down` elements later in the input.
+// MultiplyWindows computes the convolution dst = act(x·W + bias), where each row of x is one window
+// of the input image. The output image has height `lines` and width `rows`. The argument `a` holds
+// the windows for the first output line. For each further line, the windows move forward in the
+// input by `down` elements.
 func (w *Matrix) MultiplyWindows(
 	dst []float32, a kernel.Strided, rows, lines, down int, e kernel.Epilogue,
 ) {

@@ -6,8 +6,8 @@ import "math"
 const maxLeaf = 1 << 10
 
 // shrinkage returns the strength of the regularisation that pulls a tree node's Newton step towards
-// its parent's. `all` is the sum of the Hessians of all rows. The result is smaller for small
-// tables and rare labels, whose weak signal would be lost under strong regularisation.
+// its parent's step. The argument is the sum of the Hessians of all rows. Small tables and rare
+// labels get less regularisation, so that their weak signal is not lost.
 func shrinkage(all float64) float64 { return min(1+math.Sqrt(all), 100) }
 
 // Advance performs one training step. It updates params from the sum of the vectors that Contribute
@@ -45,7 +45,7 @@ func (e *Ensemble) Advance(params []float32, sum []int64) {
 // "Hierarchical Shrinkage"). A leaf without rows gets its parent's Newton step.
 func (m *paramView) fitLeaves(t summedVector) (weight float64) {
 	k, first := m.outputs, 1<<m.Depth
-	// Both slices are indexed by tree node, and then by model output.
+	// Both slices have k entries per tree node, one for each model output.
 	sums, steps := make([]gradSums, 2*first*k), make([]float64, 2*first*k)
 	t.read(sums[first*k:], m.leavesOffset(), fixedPointOne, m.Objective.hessianUnit())
 	for i := first*k - 1; i >= k; i-- {

@@ -59,7 +59,8 @@ func (a *neon) rowInt8() {
 // 16-bit products and adds them in pairs. This cannot overflow, because no weight is -128. The
 // results are accumulated in two sums per column, which are added at the end.
 func (a *neon) columnsInt8(columns int) {
-	// Each constant is the number of the first vector register that holds values of that kind.
+	// Weights, inputs, products and sums each occupy a range of vector registers. These constants
+	// are the first register of each range.
 	const weights, inputs, products, sums = 0, 24, 8, 16
 	vectors := (columns + 3) / 4
 	for i := range 2 * vectors {

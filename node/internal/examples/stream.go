@@ -72,9 +72,10 @@ func (s *stream) Begin(rng *rand.Rand) {
 	}
 }
 
-// spread orders a table's blocks for a shuffled pass, which loads them in batches. Each batch
-// should get blocks from across the whole table. With n batches (n = `windows`), spread divides the
-// table into runs of n consecutive blocks. Each batch then gets one random block from each run.
+// spread orders a table's blocks for a shuffled pass. The pass loads the blocks in n batches, where
+// n is the `windows` argument. spread divides the table into groups of n consecutive blocks, and
+// gives each batch one random block from each group. Every batch thus has blocks from across the
+// whole table.
 func spread(blocks []int32, windows int, rng *rand.Rand) []int32 {
 	shuffle := func(b []int32) { rng.Shuffle(len(b), func(i, j int) { b[i], b[j] = b[j], b[i] }) }
 	for run := range slices.Chunk(blocks, windows) {

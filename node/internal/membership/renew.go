@@ -51,8 +51,9 @@ func (m *Member) WarnOfRootExpiry() {
 }
 
 // RenewIfDue renews the node's certificate if renewal is due or the federation has a new root
-// certificate. It first refreshes the roster and the current time if they may be out of date. The
-// node also calls RenewIfDue after each failed request to a coordinator, to trigger that refresh.
+// certificate. Before that, it refreshes the roster and the current time if they may be out of
+// date. To trigger this refresh, the node also calls RenewIfDue whenever a request to a coordinator
+// fails.
 func (m *Member) RenewIfDue(ctx context.Context) {
 	m.catchUpIfDue(ctx)
 	if m.renewal.root == m.id.Trusted() && m.deps.Now().Before(m.renewal.due) {

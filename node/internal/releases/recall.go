@@ -44,7 +44,7 @@ func (f *Follower) checkNotRecalled(model string, version uint64, ids ...[32]byt
 // copies.
 func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (string, error) {
 	// Stop serving the release immediately, because interrupting a download may take a while. The
-	// callback below repeats the call in case the release was being installed at that moment.
+	// callback below calls stopServing again, in case the release was just being installed.
 	f.stopServing(o)
 	err := f.betweenDownloads(ctx, func() error {
 		f.stopServing(o)
@@ -62,10 +62,9 @@ func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (
 
 // stopServing removes a recalled release from the prediction server.
 //
-// If the node had rejected a newer release for performing worse, it now accepts that release
-// instead. Normally the node requests it from the coordinators again. A node with protected rows
-// does not, because the request would reveal the rejection. On such a node, retryRefused installs
-// the release from a saved file.
+// The node may earlier have rejected a newer release for performing worse. It now accepts that
+// newer release, and normally downloads it again. On a node with protected rows, such a download
+// would reveal the rejection to the coordinators, so retryRefused installs a saved copy instead.
 func (f *Follower) stopServing(o *audit.Order) {
 	if f.Server == nil || !f.Server.Recall(o) {
 		return

@@ -74,8 +74,8 @@ func (m *Meter) Count(done, total int64, unit string) {
 }
 
 // Rounds shows that `done` out of `total` rounds have finished, and estimates the remaining time.
-// `detail` describes the latest round. `first` is the first round that this meter has timed, which
-// is needed to compute the average time per round.
+// `detail` describes the latest round. `first` is the number of the first round that ran after the
+// meter was started.
 func (m *Meter) Rounds(first, done, total int, detail string) {
 	if !m.due() {
 		return

@@ -32,7 +32,7 @@ func (a AliveFlag) endpoint() (path, successText string) {
 	return "/readyz", "ready"
 }
 
-// ReadyHelp is the help text of choir node ready and choir coordinator ready.
+// ReadyHelp is the help text of `choir node ready` and `choir coordinator ready`.
 const ReadyHelp = `Use this command for probes that run next to the daemon, such as in a container.
 It requests /readyz from the health address in the configuration, and exits with status 0 if the
 daemon is ready. Otherwise it prints the reason and exits with status 1. Add --wait in scripts that

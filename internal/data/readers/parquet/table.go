@@ -174,8 +174,8 @@ func (t *Table) take(r *reader, p part) ([]int, error) {
 	return places, nil
 }
 
-// match returns the index in t.Columns of each of a part's columns, and appends the columns that
-// are new.
+// match looks up the given columns of one Parquet file in t.Columns, and returns their indexes.
+// Columns that are not found are appended to t.Columns.
 func (t *Table) match(own []grid.Column) []int {
 	places, taken := make([]int, len(own)), map[int]bool{}
 	for i, c := range own {
@@ -199,9 +199,9 @@ func (t *Table) match(own []grid.Column) []int {
 	return places
 }
 
-// withPartitions appends the Hive partition columns (name=value directories) in the part's path to
-// the part's own columns, and returns their cells. Polars also writes partition columns into the
-// file; in that case the file's values take precedence.
+// withPartitions returns the given columns followed by the Hive partition columns, which come from
+// name=value directories in the file's path. It also returns the values of the partition columns.
+// It skips a partition column that the file itself contains, as files written by Polars do.
 func (p part) withPartitions(own []grid.Column) (all []grid.Column, cells []grid.Cell) {
 	all = slices.Clip(own)
 	for folder := range strings.SplitSeq(path.Dir(p.Name), "/") {
@@ -221,8 +221,8 @@ func (p part) withPartitions(own []grid.Column) (all []grid.Column, cells []grid
 	return all, cells
 }
 
-// unescape decodes percent-escapes such as %2F. Invalid escapes are kept, because fastparquet does
-// not escape and writes 5% literally.
+// unescape decodes percent-escapes such as %2F. Text with an invalid escape is returned unchanged,
+// because the fastparquet library writes values such as "5%" without escaping them.
 func unescape(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil {
 		return plain

@@ -221,8 +221,8 @@ func (f *rowReader) columnError(column string, err error) error {
 	return fmt.Errorf("column %s: %w", column, err)
 }
 
-// countLabel counts the value of a boolean label, and records the first value that is not a
-// boolean.
+// countLabel adds one row's boolean label to the counts of false and true labels. If the label was
+// not a valid boolean, it saves the error instead. Only the first such error is kept.
 func (f *rowReader) countLabel(value float64, err error) error {
 	if err == nil {
 		f.labelCounts[int(value)]++
@@ -268,10 +268,9 @@ func (f *rowReader) setText(row schemas.Row, k int, text string) error {
 	return schemas.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 
-// checkLabelsAndNumbers runs the checks on labels and numbers that need the whole file. For
-// example, it returns an error if a column is ambiguous because all its decimal separators could
-// also be thousands separators. If Config.DecimalComma is set, such a column only causes a warning
-// in f.skipped.
+// checkLabelsAndNumbers runs the checks that are possible only after the whole file has been read.
+// For example, it returns an error if every decimal separator in a column could also be a thousands
+// separator. If Config.DecimalComma is set, that case only adds a warning to f.skipped.
 func (f *rowReader) checkLabelsAndNumbers() error {
 	config := f.fields.config
 	if config.Positive != "" && !f.fields.sawPositive {

@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Block describes a group of rows from one import. The table's index (the directory) has one Block
-// for each such group. A Block is immutable: changing its rows creates a new Block with the same
-// sequence number (Place).
+// Block describes a group of rows from one import. A table's directory lists all of its Blocks. A
+// Block is immutable: changing its rows creates a new Block with the same sequence number
+// (Block.Place).
 type Block struct {
 	// Place is the block's sequence number. It identifies the block for as long as the block has
 	// rows, even across a backup and restore. The blocks of an import are ordered by Place.
@@ -133,7 +133,7 @@ func (b *Block) HasHidden() bool { return b.hidden > 0 }
 // the block had the same visible rows both times. This is guaranteed only if the store stayed open
 // and no rows were erased in between.
 type BlockVersion struct {
-	Place uint64 // the block's sequence number, which does not change with its rows
+	Place uint64 // the block's sequence number; stays the same when the rows change
 
 	blob   uint64
 	hidden int32

@@ -17,8 +17,8 @@ type absentSets struct {
 	shape   *engine.Shape
 	schema  *schemas.Schema
 	numbers map[string]uint16
-	// sets[n-1] describes the absent columns of set number n. Each element is a column's offset and
-	// width within a row.
+	// sets[n-1] lists the absent columns that have set number n. Each column is given as its offset
+	// and width within a row.
 	sets [][][2]int
 	name []byte // name and row are scratch buffers
 	row  schemas.Row
@@ -59,8 +59,8 @@ func (a *absentSets) number(columns []int) uint16 {
 	return uint16(len(a.sets))
 }
 
-// without returns a stored row with some columns blanked out, namely those that an incoming row
-// lacks. `number` identifies that set of columns. The result is valid until the next call.
+// without returns a stored row in which the columns that an incoming row lacks are set to missing.
+// `number` identifies that set of columns. The result is valid until the next call.
 func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 	if number == 0 {
 		return stored

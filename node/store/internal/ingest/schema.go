@@ -132,12 +132,11 @@ func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 }
 
 // addedColumnsValue is the name under which the table stores a list of the columns that some stored
-// rows may lack. A column is listed in two cases:
+// rows may lack. The list helps to recognise those rows if a later file repeats them with these
+// columns filled in. A column is listed in two cases:
 //
 //   - It was added when the table already had rows, and is not a key column or an owner column.
 //   - It was missing from an imported file that had no key columns.
-//
-// A later file may repeat those rows with values in the column.
 const addedColumnsValue = "gained columns"
 
 // addedColumns returns the names of the columns that some stored rows may lack (see

@@ -84,9 +84,9 @@ func (r *Restore) Read(name string, plain io.Reader) error {
 	return nil
 }
 
-// PassLedger passes the privacy ledger from the backup to the node's own ledger, which then
-// accounts for the budget already spent on the restored rows. It does nothing if the argument is
-// nil. Call it before the restored rows become available for use.
+// PassLedger merges the backup's privacy ledger into the given ledger of the node. The node thus
+// accounts for the budget already spent on the restored rows. Call it before those rows become
+// available for use. It does nothing if the argument is nil.
 func (r *Restore) PassLedger(to Ledger) error {
 	if to == nil {
 		return nil
@@ -95,8 +95,8 @@ func (r *Restore) PassLedger(to Ledger) error {
 }
 
 // Commit commits the restored data. `emptied` is the empty table that the restore replaces, or nil.
-// That table may still record the day on which each of its deleted rows was first seen. Commit
-// copies those days to the restored table; see Tx.KeepFirstSeen in package table.
+// That table may still record when each of its deleted rows was first seen. Commit copies these
+// dates to the restored table; see table.Tx.KeepFirstSeen.
 func (r *Restore) Commit(emptied *table.Table) error {
 	if err := r.tx.KeepFirstSeen(emptied); err != nil {
 		return err

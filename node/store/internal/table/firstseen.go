@@ -20,12 +20,12 @@ const (
 	// UnknownFirstSeen is the first-seen time of a key whose real first-seen time is unknown. It is
 	// so early that a private job that reads only recent days never includes the row.
 	UnknownFirstSeen = 1
-	// catchUpName names the stored value that records when a table's catch-up period ends. This
-	// period follows a restore. During it, a row key that seems new may be an old one that the
-	// backup lacks.
+	// catchUpName is the name under which a table stores the end time of its catch-up period. In
+	// this period after a restore, a row key that seems new may be an old key that the backup
+	// lacked.
 	//
-	// The value does not exist if the table was never restored. After a restore, it is empty until
-	// the first new row key arrives.
+	// Nothing is stored under this name if the table was never restored. After a restore, the value
+	// is empty until the first new row key arrives.
 	catchUpName = engine.LocalPrefix + "keys/catch-up"
 	daySeconds  = 24 * 60 * 60
 )
@@ -33,9 +33,9 @@ const (
 // FirstSeenOfNew returns the first-seen time for a row key that is not in the index. Normally it
 // returns `now`.
 //
-// After a restore, the node owner imports the rows that the backup lacks, whose keys only seem to
-// be new. FirstSeenOfNew therefore returns UnknownFirstSeen for 24 hours, starting with the first
-// new key after the restore.
+// After a restore, the node's owner imports the rows that the backup lacks. Their keys are not in
+// the index, although they have been seen before. FirstSeenOfNew therefore returns UnknownFirstSeen
+// for 24 hours, starting with the first such key.
 func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	if x.unknownUntil == 0 {
 		until, err := x.tx.catchUpEnd(now)
@@ -72,9 +72,10 @@ func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }
 
-// MarkKeysLost records that the key index may be incomplete. The index is rebuilt from the stored
-// rows when it is next opened. A key that seems new may then be a lost one. For 24 hours, new keys
-// therefore get UnknownFirstSeen as their first-seen time.
+// MarkKeysLost records that the index of row keys may be incomplete. The index is rebuilt from the
+// stored rows when it is next opened. After that, a key that is not in the index may have been lost
+// rather than be new. For 24 hours, such keys therefore get UnknownFirstSeen as their first-seen
+// time.
 func (tx *Tx) MarkKeysLost() error {
 	return errors.Join(tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
 }

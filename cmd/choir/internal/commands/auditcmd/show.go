@@ -147,10 +147,9 @@ func readableRecord(r audit.Record, m *auditreport.Masking) map[string]any {
 	return out
 }
 
-// nameSets stores the node names of each fixed set in out["sets"], or deletes that map entry if
-// there are no fixed sets. A fixed set is a set of nodes whose masked evaluations are always summed
-// together. `sets` comes from an audit record, and lists the fixed sets of each secure aggregation
-// group.
+// nameSets stores the node names of each fixed set in out["sets"]. If there are no fixed sets, it
+// deletes that map entry. The `sets` argument comes from an audit record, and lists the fixed sets
+// within each secure aggregation group.
 func nameSets(out map[string]any, sets [][]uint64, members func(group int) []string) {
 	var names [][]string
 	for i, within := range sets {

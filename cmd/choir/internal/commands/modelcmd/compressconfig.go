@@ -64,10 +64,12 @@ func isColumnMismatch(err error) bool {
 	return errors.Is(err, validate.ErrMissingColumn) || errors.Is(err, validate.ErrUnknownColumn)
 }
 
-// readPublicTexts reads only the text columns of the --public file. It is the fallback for a file
-// that lacks some of the schema's columns. `mismatch` is the error from trying to read all columns.
-// The other columns are copied from the validation rows in rotation, so that the student sees
-// typical values in them.
+// readPublicTexts reads only the text columns of the --public file, and fills the other columns
+// with values from the validation rows, taken in turn. The student thus sees typical values in
+// those columns.
+//
+// This is the fallback for a file that lacks some of the schema's columns. `mismatch` is the error
+// from the earlier attempt to read all columns.
 func (f *StudentFlags) readPublicTexts(
 	t *cli.Terminal, source modelfile.Source, s *schemas.Schema, validation []schemas.Row,
 	mismatch error,

@@ -45,9 +45,9 @@ type descendantView struct {
 	// Copy is true if the release is a copy of the recalled release, or a copy of such a copy. Two
 	// releases are copies if they have a variant with the same weights.
 	Copy bool `json:"copy"`
-	// Round is normally 0. It is set if the release derives from an intermediate model that was
-	// produced while the parent release was being trained. It is then the number of the round that
-	// produced that model.
+	// Round is set if this release derives from an intermediate model of its parent's training,
+	// rather than from the parent release itself. It is the number of the round that produced the
+	// intermediate model.
 	Round uint64 `json:"parent_round,omitempty"`
 }
 
@@ -71,8 +71,8 @@ type recallResult struct {
 	*recallView
 	// Serves is the version of the model that nodes currently receive, or 0 if there is none.
 	Serves uint64 `json:"serves"`
-	// ServesFrom is set if the release that nodes now get (Serves) was created by a rollback. It is
-	// the version that the rollback restored.
+	// ServesFrom is the version that a rollback restored, if the currently served release was
+	// created by that rollback. Otherwise it is 0.
 	ServesFrom  uint64           `json:"serves_from,omitempty"`
 	Descendants []descendantView `json:"descendants"`
 	Uncertain   []uncertainView  `json:"doubtful"`

@@ -34,7 +34,8 @@ func (f accountingFlags) account(multiplier float64) (e accountedEpsilon, err er
 	return e, nil
 }
 
-// describe formats both epsilons. It rounds up, so that the printed values are still upper bounds.
+// describe formats the epsilons of the Rényi and PLD accountants. It rounds up, so that the printed
+// values are still upper bounds.
 func (f accountingFlags) describe(e accountedEpsilon) string {
 	return fmt.Sprintf("epsilon %.10g (Rényi), %.10g (privacy loss distribution) at delta %g",
 		math.Ceil(e.RDP*1e4)/1e4, math.Ceil(e.PLD*1e4)/1e4, f.Delta)
@@ -82,8 +83,8 @@ because it also spends budget on its row counts and statistics.
 Example: choir privacy noise --epsilon 3 --sample-rate 0.05 --steps 400 --delta 1e-5`
 }
 
-// Run prints the smallest sufficient noise multiplier, and its epsilon according to both
-// accountants.
+// Run prints the smallest noise multiplier that achieves the requested epsilon. It also prints the
+// resulting epsilon according to the Rényi and PLD accountants.
 func (c *noiseCommand) Run(t *cli.Terminal) error {
 	accountant := dp.RDP
 	if c.Accountant == "pld" {
