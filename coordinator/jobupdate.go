@@ -75,8 +75,9 @@ func (c *Coordinator) update(
 	}
 	update.Repeated = repeated
 	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
-	// The updated job may now invite additional nodes. If it is neither private nor masked, warn
-	// when subtracting its results from another job's masked sums could expose a node.
+	// The updated job may now invite additional nodes, so repeat the privacy check for jobs that
+	// are neither private nor masked. Coordinators could subtract such a job's results from another
+	// job's masked sums, and so expose a node's values.
 	if !jobspec.Declare(cmd.Spec).Guarded() {
 		reply.Warnings = rounds.PlainJobWarnings(s, j)
 	}
@@ -95,8 +96,9 @@ func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	}
 	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
-		// The job's settings do not need this protocol version, so the statistics of its starting
-		// model must be the reason for it. The updated job must keep that version.
+		// The current job requires the protocol feature ImputationValues, although its settings do
+		// not need it. So the column statistics of its starting model must need it, and the updated
+		// job must keep the current protocol version.
 		!protocol.ImputationValues.In(state.SpecNeeds(present)) {
 		spec.Protocol = max(spec.Protocol, present.Protocol)
 	}

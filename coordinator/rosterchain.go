@@ -84,8 +84,8 @@ func (c *Coordinator) resign(s *state.State) []byte {
 // resignation asks a coordinator that is about to be removed for its signed consent.
 //
 // Nodes accept a new roster only if a majority of the coordinators on their old roster has signed
-// it, and the consent counts towards that majority. If the coordinator gives no consent,
-// resignation returns an error unless the remaining coordinators form such a majority on their own.
+// it. The consent counts as one of these signatures. If there is no consent and too few
+// coordinators remain to form a majority, resignation returns an error.
 func (c operatorsService) resignation(
 	ctx context.Context, s *state.State, leaving string,
 ) ([]byte, error) {

@@ -48,9 +48,9 @@ func (c nodesService) offerRoster(
 }
 
 // rosterAfter returns an intermediate roster for a node that may be too far behind to accept the
-// current one. `held` is the version of the node's roster. The result is the first roster after
-// that version that was signed by a majority of the coordinators listed in it. If there is none,
-// the result is the current roster.
+// current one. `held` is the version of the node's roster. rosterAfter goes through the later
+// rosters in order, and returns the first one that a majority of its own coordinators has signed.
+// If there is none, it returns the current roster.
 func (c nodesService) rosterAfter(held uint64, present *signedRoster) []byte {
 	for _, l := range c.replica.State().RosterChain {
 		if r := l.Roster; held < r.Version && r.Version < present.Version && r.SignedByMajorityOf(r) {
@@ -74,8 +74,8 @@ type rosterOffer struct {
 	at    time.Time
 }
 
-// next reports whether roster r may be sent to the node again now. If so, it records that the
-// roster was sent. It also returns how many times a roster has been sent to the node so far.
+// next reports whether roster r may be sent to the node now. If so, it records the roster as sent.
+// It also returns how many times a roster has been sent to the node so far.
 func (o *rosterOffers) next(
 	node string, held uint64, r *signedRoster, now time.Time,
 ) (count int, due bool) {

@@ -2,11 +2,16 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// Bulyan selects θ = n-2f vectors by repeatedly applying Krum to the remaining vectors. For each
-// coordinate, it then averages the θ-2f selected values closest to the median (El Mhamdi et al.
-// 2018, "The Hidden Vulnerability of Distributed Learning in Byzantium", §4). When too few vectors
-// remain for Krum's n-f-2 neighbours, it uses one neighbour. If values are equally close to the
-// median, it prefers the smaller ones. Weights are ignored.
+// Bulyan is a robust aggregation rule (El Mhamdi et al. 2018, "The Hidden Vulnerability of
+// Distributed Learning in Byzantium", §4). Given n vectors, of which up to f are Byzantine, it
+// works in two steps:
+//
+//   - It selects n-2f vectors, one at a time, by applying Krum to the remaining vectors.
+//   - For each coordinate, it averages the n-4f selected values that are closest to the median.
+//
+// Krum scores a vector by its nearest neighbours. When too few vectors remain for the usual number
+// of neighbours, it uses one. If values are equally close to the median, the smaller ones are
+// preferred. Weights are ignored.
 type Bulyan struct {
 	F int // number of Byzantine nodes to tolerate; there must be at least 4F+3 updates
 }

@@ -4,7 +4,8 @@ import "math"
 
 // FedBuff is buffered asynchronous aggregation (Nguyen et al. 2022, "Federated Learning with
 // Buffered Asynchronous Aggregation", Algorithm 1). The server waits for K updates and moves the
-// model by their mean. An update to a model that is s server steps old has weight 1/√(1+s) (§5).
+// model by their mean. If a node trained on a model that is now s server steps old, its update has
+// weight 1/√(1+s) (§5 of the paper).
 type FedBuff struct {
 	Rate float64 // server learning rate, η_g in the paper
 	K    int     // number of updates per server step
@@ -25,8 +26,8 @@ func (f FedBuff) Buffer() int { return f.K }
 // Discount implements Asynchronous.
 func (FedBuff) Discount(stale int) float64 { return 1 / math.Sqrt(float64(1+stale)) }
 
-// Arrive implements Asynchronous. It weights each update by its staleness, and divides the sum by
-// the number of updates (K), as in the paper.
+// Arrive implements Asynchronous. As in the paper, older updates get a lower weight, and the
+// weighted sum is divided by the number of updates (K).
 func (f FedBuff) Arrive(a *Arrival) error {
 	a.Move(f.Rate*a.Discount, a.Delta)
 	return nil

@@ -2,11 +2,13 @@ package fedavg
 
 import "choir.example/model/kernel"
 
-// FedDyn adds a regulariser to each node's loss and updates it in every round, so that the nodes'
-// optima converge to the global optimum (Acar et al. 2021, "Federated Learning Based on Dynamic
-// Regularization", Algorithm 1). A node minimises L(θ) − ⟨g, θ⟩ + α/2·‖θ − θ_global‖². The node's
-// state g is the gradient of L at the end of its previous round. The server keeps h, the mean of
-// all nodes' g, and subtracts h/α from the model. All means are unweighted.
+// FedDyn is a strategy that adds a regulariser to each node's loss, so that the nodes' optima
+// converge to the global optimum (Acar et al. 2021, "Federated Learning Based on Dynamic
+// Regularization", Algorithm 1). The regulariser changes in every round.
+//
+// A node with loss L and parameters θ minimises L(θ) − ⟨g, θ⟩ + α/2·‖θ − θ_global‖². Here g is the
+// node's state: the gradient of L at the end of its previous round. The server's state h is the
+// mean of all nodes' g. The server subtracts h/α from the model. All means are unweighted.
 type FedDyn struct {
 	// Alpha is the regularisation weight α, which must be positive. A smaller α lets nodes move
 	// further from the global model, and increases the correction that the server applies to the
@@ -41,7 +43,8 @@ func (f FedDyn) Local(l *Local) error {
 // Server implements Strategy.
 func (f FedDyn) Server(r *Round) error {
 	h, share := r.State[0], r.Share()
-	// update the server's state and the model: h ← h − α·|S|/N·Δ, θ ← θ + Δ − h/α
+	// Update the server's state h and the model θ. With Δ the mean update and `share` the fraction
+	// of nodes that participated, h ← h − α·share·Δ and θ ← θ + Δ − h/α.
 	for i, d := range r.Delta() {
 		now := float64(h[i]) - float64(f.Alpha*share*d)
 		h[i] = float32(now)

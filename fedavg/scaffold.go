@@ -6,18 +6,22 @@ import (
 	"choir.example/model/kernel"
 )
 
-// Scaffold corrects each local step by the difference between the node's gradients and the global
-// gradient, so that nodes with non-IID data do not drift apart (Karimireddy et al. 2020, "SCAFFOLD:
-// Stochastic Controlled Averaging for Federated Learning", Algorithm 1 with option II). Each node
-// stores its control variate c_i in Local.Memory. The server sends its control variate c to the
-// nodes with the model. An update's second vector is c_i⁺ − c_i. The paper uses unweighted means,
-// which Uniform selects. Otherwise the same weights apply to the model and to c, so that c remains
-// the weighted mean of all c_i.
+// Scaffold is a strategy that keeps nodes with non-IID data from drifting apart (Karimireddy et al.
+// 2020, "SCAFFOLD: Stochastic Controlled Averaging for Federated Learning", Algorithm 1 with option
+// II). It corrects each local step by the difference between two gradient estimates, called control
+// variates: the server's c and the node's c_i.
 //
-// K·η is computed as the total length of the node's steps (model.TrainConfig.Travel), so c_i is the
-// mean gradient even with momentum or a schedule. A coordinate of c_i⁺ − c_i outside the grid's
-// range is clamped and counted as saturated. Embedding rows that a node does not use keep their c_i
-// and are not corrected.
+// Each node stores c_i in Local.Memory, and receives c with the model. An update's second vector is
+// the change in c_i. Coordinates of that vector outside the quantisation grid are clamped and
+// counted as saturated. Embedding rows that a node does not use keep their c_i and are not
+// corrected.
+//
+// Set the Uniform field to use unweighted means, as in the paper. Otherwise the model and c are
+// averaged with the same weights, so that c remains the weighted mean of all c_i.
+//
+// The paper divides by K·η, the number of steps times the learning rate. Scaffold divides by the
+// total length of the steps instead (model.TrainConfig.Travel). This keeps c_i equal to the mean
+// gradient even with momentum or a learning rate schedule.
 type Scaffold struct{ FedAvg }
 
 // Needs implements Strategy.

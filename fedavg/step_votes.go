@@ -14,25 +14,27 @@ import (
 // long as fewer than half of the nodes are Byzantine, the median lies between honest votes,
 // regardless of the nodes' weights and of how many rounds an attack lasts.
 
-// stepToRMS is the step size that a node votes for, as a multiple of the root mean square (RMS) of
-// its vector. Most coordinates then round to zero, and the encoding takes about 0.85 bits per
-// parameter.
+// stepToRMS is the quantisation step size that a node normally votes for, as a multiple of the root
+// mean square (RMS) of its update vector. With this step size, most coordinates round to zero, and
+// the encoding takes about 0.85 bits per parameter.
 const stepToRMS = 4
 
 // Finer step sizes for special cases, as multiples of the vector's root mean square.
 const (
-	// mirroredToRMS is the relative step size for an update vector that nodes also add to their own
-	// state, as in SCAFFOLD. The vector's rounding errors feed back into the next round, and would
-	// grow with a coarser step size.
+	// mirroredToRMS is the relative step size for a vector that a node both sends in its update and
+	// adds to its own state, as in SCAFFOLD. The vector's rounding errors affect the next round, so
+	// with a coarser step size they would grow from round to round.
 	mirroredToRMS = 1
 	// singleToRMS is the relative step size for cases in which the nodes' rounding errors do not
 	// average out. For example, robust aggregation may take the median of the updates. With a
 	// coarse step size, most values would round to zero, and so would their median.
 	singleToRMS = 1.0 / 16
 	// noisedToRMS is the relative step size for a differentially private update, which is mostly
-	// noise. It is small for two reasons. First, the usual step size (stepToRMS) would triple the
-	// update's variance. Second, all nodes share one step size, so it must also suit the largest
-	// nodes. Their updates have less noise and more weight than the median node's.
+	// noise. It is small for two reasons:
+	//
+	//   - Rounding with the usual step size (stepToRMS) would triple the update's variance.
+	//   - All nodes share one step size, so it must also suit the nodes with the most rows. Their
+	//     updates have less noise and more weight than a typical node's.
 	noisedToRMS = 1.0 / 32
 )
 
@@ -41,10 +43,10 @@ const (
 // noisedToRMS.
 const noisedBits = 7
 
-// largeModelParams is the model size, in parameters, at which the adaptive codec reaches its
-// coarsest quantisation step (stepToRMS). Smaller models use a proportionally finer step, because
-// their updates are small anyway. Halving the model size costs one more bit per parameter, but
-// still gives a smaller update.
+// largeModelParams is the number of parameters at which a model counts as large. For large models,
+// the adaptive codec uses its coarsest quantisation step (stepToRMS). Smaller models use a
+// proportionally finer step, because their updates are small anyway. A model of half the size needs
+// one more bit per parameter, but its update is still smaller in total.
 const largeModelParams = 1 << 16
 
 // ballotLen is the number of options that a node has when it votes on the next quantisation step
@@ -163,9 +165,9 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 		next[i] = max(min(from+(choice-c.stay)*c.spacing, a.maxStep()), intcodec.FinestStep)
 		moved = moved || choice != c.stay
 	}
-	// The nodes voted for no change, so keep a.steps. That slice is still empty if all updates of
-	// the first round were zero. In that case, the next round offers the same wide range of step
-	// sizes as the first.
+	// If the nodes voted for no change, keep the current step sizes (a.steps). If all updates of
+	// the first round were zero, a.steps is still empty. The next round's vote then offers the same
+	// wide range of step sizes as the first round's.
 	if !moved {
 		return a.steps
 	}

@@ -6,8 +6,8 @@ import "choir.example/model/internal/families"
 // counts. The limit exists because nodes send a count for each pair of items.
 const MaxCountedItems = families.MaxCountedItems
 
-// Pairs returns the length of the table of item co-occurrence counts that CountPairs returns. It
-// returns 0 if the network does not use such counts.
+// Pairs returns the length of the result of CountPairs, which is a table of item co-occurrence
+// counts. It returns 0 if the network does not use such counts.
 func (n *Network) Pairs() int {
 	if t := n.compiled.Tally(1, 0); t != nil {
 		return t.Len()

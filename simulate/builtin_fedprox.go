@@ -14,9 +14,10 @@ import (
 const fedproxSource = "Li et al. 2020, FedProx, §5.1: 30 devices, 10 a round, E = 20, B = 10, rate .01; FedAvg drops stragglers, FedProx with μ = 1 keeps what they did"
 
 // fedproxReference holds reference accuracies for the FedProx experiments, in percent. They were
-// measured with a NumPy implementation on the same kind of synthetic data. Each is the mean over
-// rounds 60, 70, 80, 90 and 100 and over seeds 0 to 2. The three values per strategy are for
-// straggler fractions of 0, 0.5 and 0.9. A value of 0 means that it was not measured.
+// measured with a NumPy implementation, on the kind of synthetic data that the experiments use.
+// Each accuracy is the mean over rounds 60, 70, 80, 90 and 100 and over seeds 0 to 2. The three
+// accuracies per strategy are for straggler fractions of 0, 0.5 and 0.9. An accuracy of 0 means
+// "not measured".
 var fedproxReference = []struct {
 	short, row string
 	data       dataset.DataSettings
@@ -30,9 +31,10 @@ var fedproxReference = []struct {
 		[3]float64{0, 86.6, 86.0}},
 }
 
-// fedproxBuiltins returns experiments that compare FedAvg and FedProx with stragglers. Without
-// data.path, choir generates the data from the run's seed as described in the paper, but its random
-// numbers differ from NumPy's. Devices and stragglers are selected as in the paper's code.
+// fedproxBuiltins returns experiments that compare FedAvg and FedProx with stragglers. Devices and
+// stragglers are selected as in the code of the FedProx paper. If the `data.path` setting is empty,
+// choir generates the data from the run's seed. It uses the paper's method, but its random numbers
+// differ from NumPy's.
 func fedproxBuiltins() (all []Builtin) {
 	for _, row := range fedproxReference {
 		for i, share := range []float64{0, .5, .9} {

@@ -187,11 +187,12 @@ func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 	}
 }
 
-// lastRound returns the last round number that a job has used or planned. Rounds that an operator
-// adds are numbered from the next one, so that no number is reused. The result is the number of the
-// last planned training round, or of the job's evaluation round if that is higher.
+// lastRound returns the last round number that a job has used or planned. This is the number of the
+// last planned training round, or of the job's evaluation round if that is higher. If an operator
+// adds rounds, their numbers start after it, so that no number is reused.
 //
-// Before protocol version 2, the evaluation round's number is returned even if it is lower.
+// Before protocol version 2, lastRound returns the evaluation round's number even if that is the
+// lower of the two.
 func (t *transition) lastRound(j *Job, spec *choirv1.JobSpec) uint64 {
 	if r := j.Current(); r != nil && r.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
 		(r.Number > spec.Rounds || !protocol.ContinueFailed.In(t.Speaks())) {

@@ -17,7 +17,7 @@ import (
 // reveal that node's update. The round's number is therefore never used again, however the round
 // ends. Such a round is called void if it produces no model.
 
-// Passed returns the number of the last training round that is closed or void.
+// Passed returns the number of the last training round that produced a model or became void.
 func (j *Job) Passed() uint64 { return max(j.Trained, j.Voided) }
 
 // checkAbandon rejects an AbandonRound command whose flags are not allowed for the round.
@@ -41,12 +41,12 @@ func (j *Job) checkAbandon(r *Round, c *choirv1.AbandonRound) error {
 }
 
 // Outlasts reports whether a job can safely continue after abandoning a masked round whose sum may
-// have been revealed. This is always safe if the nodes will send different values in the next
+// have been revealed. Continuing is always safe if the nodes will send different values in the next
 // round.
 //
-// If they would send the same values, a second sum over a different set of nodes could expose one
-// node's values. The job can then continue only if it is recurring and each group is a fixed set,
-// so that a later run sums exactly the same nodes.
+// Otherwise, a second sum of the same values over different nodes could expose one node's values.
+// In that case the job must be recurring, and each group must be a fixed set. A later run then sums
+// over exactly the nodes of the abandoned round.
 func (j *Job) Outlasts(r *Round) bool {
 	return !r.Masks.Repeats || r.Masks.Whole && j.MustSpec().EveryMs > 0
 }
@@ -83,9 +83,9 @@ func (t *transition) consumeRound(
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
 	onlyVoid := reasons.New(reasons.NoRoundClosed, r.Number, why)
 	switch {
-	// Nodes would send the same values in another round, so the run must fail. The command has no
-	// timestamp if a restore from backup abandoned the round. In that case, use the time at which
-	// the round was opened.
+	// Nodes would send the same values in another round, so the run must fail. The time of the
+	// failure is the command's timestamp. If the round was abandoned by a restore from backup,
+	// there is no timestamp, so use the time at which the round was opened.
 	case r.Masks.Repeats:
 		t.fail(j, spec, cmp.Or(c.TimeMs, r.Masks.Time),
 			reasons.New(reasons.RoundVoid, r.Number, why))
@@ -143,8 +143,9 @@ func (j *Job) requiredVoidRound() *Round {
 	return nil
 }
 
-// planAfterVoidRound makes the plan of a new run non-empty if the run must renumber its rounds,
-// because only a run with a plan can do that. Renumbering is needed in two cases:
+// planAfterVoidRound makes sure that a new run can renumber its rounds if it has to. Only a run
+// with a non-empty plan can renumber them, so planAfterVoidRound sets p.Why if the plan p is empty.
+// Renumbering is needed in two cases:
 //
 //   - Round 0, which collects statistics, is void and must be repeated under another number.
 //   - Round numbers were lost in a restore from backup.

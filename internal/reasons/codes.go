@@ -157,7 +157,7 @@ const (
 	StepDiverged   Code = "STEP_DIVERGED"
 )
 
-// Errors of coordinators and nodes.
+// Codes of general errors that coordinators and nodes return.
 const (
 	NotReady        Code = "NOT_READY"
 	NoLeader        Code = "NO_LEADER"

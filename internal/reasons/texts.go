@@ -99,8 +99,8 @@ var texts = map[Code]string{
 	NotReady: "not ready: %s",
 	NoLeader: "not ready: %s",
 
-	// The texts below are only displayed. What is stored and sent to other machines for these
-	// reason codes is their unchanging text in legacy.go.
+	// The texts below are only for display. When one of these reasons is stored or sent to another
+	// machine, the fixed text in legacy.go is used instead.
 	TrainingDiverged: "the node's training diverged",
 	NoTable:          "the node has no table %s",
 	NoColumn:         "the node's table %s has no column %s",

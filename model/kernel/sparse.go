@@ -70,8 +70,9 @@ func SparseToWindows(dst Windows, d, w Matrix, filters int, scratch []float32) {
 	}
 }
 
-// SparseFromWindows computes dst += dᵀ·src, where d is windows × filters and dst is filters ×
-// window size. This is the transposed gradient of a convolution's weights.
+// SparseFromWindows computes the transposed gradient of a convolution's weights: dst += dᵀ·src. The
+// matrix d has one row per window and one column per filter. The matrix dst has one row per filter
+// and one column per value in a window.
 func SparseFromWindows(dst, d Matrix, src Windows, filters int, scratch []float32) {
 	if !src.check(d, dst, filters) {
 		return

@@ -53,8 +53,8 @@ type taskKind struct {
 	// Evaluation and compute metrics from it.
 	sums Task
 	// The `of` function builds a Task from a schema, or returns an error if the schema is
-	// unsuitable. Unlike `sums`, the resulting Task can evaluate model outputs and convert them to
-	// predictions. `stats` is used only for a numeric label.
+	// unsuitable. This Task can evaluate model outputs and convert them to predictions, which the
+	// Task in the `sums` field cannot. `stats` is used only for a numeric label.
 	of func(s *schemas.Schema, stats *schemas.Statistics) (Task, error)
 }
 

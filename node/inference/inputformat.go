@@ -27,8 +27,8 @@ type inputFormat struct {
 	from, to *schemas.Schema
 }
 
-// apply returns a version of the schema s that uses the table's time zone and its way of matching
-// categories.
+// apply returns a version of the schema s that parses times and matches categories as the node's
+// table does.
 func (z *inputFormat) apply(s *schemas.Schema) *schemas.Schema {
 	if z == nil || s.Zone() == z.name && !z.foldsCategories {
 		return s

@@ -109,9 +109,9 @@ func (s *Store) GrowByOutcomes(
 func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
 // SetDialect stores the format options (CSV dialect, number format and date format) of the table's
-// files. Imports normally store these options themselves, unless Source.Unrelated is set. Use
-// SetDialect after importing a converted file in that way, to store the options of the original
-// file.
+// files. An import normally stores the options of the file that it reads. That is wrong if the file
+// was converted from another one. In that case, import it with Source.Unrelated set, and then call
+// SetDialect with the options of the original file.
 func (s *Store) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	return s.importer.SetDialect(ctx, to)
 }

@@ -8,8 +8,8 @@ import (
 const dayMS = 24 * 3600e3
 
 // Dated is a log record that sets the UTC date of the records after it. The date comes from a
-// coordinator's clock. A Dated record is written before each day's first record about the start of
-// a round or about a person's action.
+// coordinator's clock. A Dated record is written once a day, just before the log first records the
+// start of a round or a person's action.
 type Dated struct{ TimeMS int64 }
 
 func (r *Dated) visit(v visitor) { v.int(&r.TimeMS) }
@@ -22,9 +22,9 @@ func (h *history) date(r *Dated) error {
 	return nil
 }
 
-// maxDateStep is the maximum amount by which a record's date may precede that of an earlier record.
-// Dates can go backwards because a coordinator's clock may run ahead and then be corrected, and the
-// wrong date stays in the log permanently.
+// maxDateStep limits how far the date may jump backwards from one log record to a later one. Such
+// jumps are allowed because a coordinator's clock may run ahead and then be corrected. The wrong
+// date stays in the log permanently.
 const maxDateStep = 366 * 24 * time.Hour
 
 // dates tracks the timestamps that coordinators wrote in a log.
@@ -52,8 +52,8 @@ func (d *dates) read(index int, r Record) {
 }
 
 // timeOf returns the timestamp of a record that sets the log's date. For other kinds of record, ok
-// is false. All records that introduce a coordinator's certificate set the date, so that the log's
-// last date is never before the start of a certificate's validity.
+// is false. Every record that introduces a coordinator's certificate sets the date. This ensures
+// that no certificate becomes valid only after the log's last date.
 func timeOf(r Record) (ms int64, ok bool) {
 	switch r := r.(type) {
 	case *Dated:

@@ -2,9 +2,10 @@ package attack
 
 // Mimic is an attack that copies the update of one honest node, so that this node's data is
 // over-represented. The copies look normal, but are harmful if the data is non-IID (Karimireddy et
-// al. 2022, "Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing", §3.2). The
-// adversary knows all honest updates. The paper uses a warm-up phase to choose the node along the
-// direction in which updates differ most; Mimic always copies the first node by name.
+// al. 2022, "Byzantine-Robust Learning on Heterogeneous Datasets via Bucketing", §3.2).
+//
+// The adversary knows all honest updates. In the paper, it observes them during a warm-up phase to
+// choose which node to copy. Mimic instead always copies the honest node whose name sorts first.
 type Mimic struct{ Honest }
 
 // Forge implements Attack.

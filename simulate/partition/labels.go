@@ -8,10 +8,12 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// Labels is a partition in which every node has examples of the same number of labels, given by the
-// field Each (Li et al. 2022, §4.1, #C = k). Node i gets label i modulo the number of classes. Its
-// other labels are random, but unassigned labels are chosen first so that every label is used. The
-// examples of a label are divided equally among the nodes that have it.
+// Labels is a partition that gives every node the examples of only a few labels (Li et al. 2022,
+// §4.1, "#C = k"). The field `Each` is the number of labels per node.
+//
+// Node i gets label i modulo the number of classes. Its other labels are random, but unassigned
+// labels are chosen first so that every label is used. The examples of a label are divided equally
+// among the nodes that have that label.
 type Labels struct{ Each int }
 
 // Divide implements Partitioner.

@@ -64,8 +64,9 @@ func (k *Collector) maskedSum(
 // as the nodes did, but without masks, and adds them up. It skips groups that the audit log does
 // not list as part of the sum. leftOut is the number of receipts from the skipped groups.
 //
-// `ahead` is nil unless the groups are assumed to have been formed during the previous round. It
-// then maps members to their updates from that round, which supply their aggregation weights.
+// `ahead` is normally nil. To assume that the groups were formed during the previous round, pass
+// the members' updates from that round. The members' aggregation weights are then taken from those
+// updates.
 func (k *Collector) expectedSum(
 	a attemptKey, r *maskedAttempt, held []Held, ahead map[string]*updatecodec.PendingUpdate,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
@@ -202,10 +203,11 @@ func (k *Collector) updates(
 		}
 		maxWeight = max(maxWeight, updates[name].Weight())
 	}
-	// Check the round's recorded weight unit. It should equal the largest aggregation weight that a
-	// node announced, rounded up to a power of two. Skip the check if the announced weights cannot
-	// be derived from the updates. That happens if nodes send counts, such as tree histograms, that
-	// may cover only some of their rows.
+	// Check the unit of the aggregation weights that the audit log records for the round. The unit
+	// should be the largest weight that a node announced, rounded up to a power of two.
+	//
+	// The check is skipped if the updates do not reveal the announced weights. That happens if
+	// nodes send counts, such as tree histograms, that may cover only some of their rows.
 	known := round.Tally == nil || maxWeight < fedavg.MaxWeight && r.run.Train == audit.Window{}
 	if unit := int64(1) << bits.Len64(maxWeight-1); r.fixed.Unit != unit && known {
 		return round, nil, fmt.Errorf("the round's recorded weight unit is %d; expected %d for the "+
@@ -215,9 +217,9 @@ func (k *Collector) updates(
 	return round, updates, nil
 }
 
-// jobWithReview returns the job with its Review field inferred from a round's updates. That field
-// describes the extra statistics that nodes report in an evaluation round. The audit log does not
-// record which models those statistics cover, but the length of an update reveals it.
+// jobWithReview returns the job with its Review field filled in. That field describes the extra
+// statistics that nodes report in an evaluation round. The audit log does not record which models
+// these statistics cover, so jobWithReview infers this from the length of the round's updates.
 func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte) jobspec.Job {
 	if len(r.Candidates) == 0 || job.Schema == nil {
 		return job
@@ -231,9 +233,9 @@ func jobWithReview(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]
 	return job
 }
 
-// evaluates reports whether a group's members send their evaluation metrics. They do so only if
-// every possible set of survivors includes enough members with validation rows.
-// secagg.Group.Evaluates applies the same rule.
+// evaluates reports whether a group's members send their evaluation metrics. They do so only if the
+// sum will include enough members with validation rows to hide each one, no matter which members
+// drop out. secagg.Group.Evaluates applies the same rule.
 func (r *maskedAttempt) evaluates(
 	group int, members []string, updates map[string]*updatecodec.PendingUpdate,
 ) bool {

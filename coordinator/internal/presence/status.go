@@ -59,9 +59,9 @@ func (s Statuses) Present(node string) bool {
 }
 
 // merge combines another coordinator's status of a node with the status in s. Most fields are taken
-// from the coordinator that the node called most recently. For the task progress, status report and
-// health report, the newest value of each is chosen separately, because a node may poll one
-// coordinator and upload to another.
+// from the coordinator that the node called most recently. The exceptions are the task progress,
+// the status report and the health report. Each is taken from the coordinator that has the newer
+// value, because a node may poll one coordinator and upload to another.
 func (s Statuses) merge(node string, other Status) {
 	own, known := s[node]
 	if !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {

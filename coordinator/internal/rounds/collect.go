@@ -218,10 +218,10 @@ const batchIdleDelay = 20 * time.Millisecond
 // nextBatch waits for the next batch of updates. As updates arrive, it adds them to the running sum
 // `ahead`. A batch is ready when any of the following is true:
 //
-//   - It has BatchUpdates updates.
-//   - With it, the round reaches its goal.
-//   - With it, this coordinator has received as many updates as it expects.
-//   - Its first update has waited for BatchDelay.
+//   - The batch has BatchUpdates updates.
+//   - The batch would bring the round to its goal.
+//   - This coordinator has received as many updates as it expects.
+//   - The batch's first update has waited for BatchDelay.
 //   - This coordinator has had no upload in progress for batchIdleDelay.
 //
 // Both delays are longer for large updates. nextBatch returns false once the attempt no longer

@@ -34,8 +34,8 @@ func (rs *Rounds) PrepareUpdate(
 	if err := cmp.Or(was.checkSameTask(now), was.checkShape(now)); err != nil {
 		return err
 	}
-	// Enabling secure aggregation cannot be undone, so first check that the nodes can form a fixed
-	// set.
+	// The new settings enable secure aggregation with fixed sets of nodes. This cannot be undone,
+	// so first check that the job's nodes can form such a set.
 	if !was.Declared.Guarded() && now.Declared.NeedsSets() {
 		if why := whyNoSet(rs.Replica.State(), j, now.spec); why != "" {
 			return errors.New(why + "; " + FixForNoSet)
@@ -295,10 +295,8 @@ func (rs *Rounds) DescribeUpdate(
 }
 
 // PreviewUpdate loads the served model, and predicts how a job's first run with its new settings
-// would start. It sets two fields of `out`:
-//
-//   - Replaces, if the run's model would replace the served release without a comparison.
-//   - Anew, if the run would train from scratch.
+// would start. It sets out.Replaces if the run's model would replace the served release without
+// being compared to it. It sets out.Anew if the run would train from scratch.
 func (rs *Rounds) PreviewUpdate(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobUpdate,
 ) error {

@@ -9,9 +9,12 @@ import (
 )
 
 // ToShare returns a version of a table's schema that is safe to share. It removes the categories
-// and listed ids that might identify a person. It keeps a value that is frequent and does not look
-// personal, or that appears in the schema that a user configured (`set`). It also keeps the rare
-// classes of the label.
+// and listed ids that might identify a person. `set` is the schema that a user configured. ToShare
+// keeps:
+//
+//   - values that `set` lists
+//   - frequent values that do not look personal
+//   - the label's classes, even rare ones, if they do not look personal
 //
 // The `rows` function must pass every row of the table to its callback. ToShare calls `rows` at
 // most once. The result never contains the placeholders of removed values, even if `set` is the
@@ -75,7 +78,8 @@ func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
 // row owners.
 type tally struct {
 	column, place int
-	// the number that represents the column's first category (0) or id (1) in a row
+	// first is the number that represents the column's first listed value in a row. Categories are
+	// numbered from 0, and ids from 1.
 	first float64
 	words []wordTally
 }
@@ -87,8 +91,8 @@ type wordTally struct {
 	owners int     // number of distinct row owners, capped at 2
 }
 
-// newTally returns a tally that counts the categories or ids of column k. It returns nil if all of
-// them appear in the schema that a user configured (`set`).
+// newTally returns a tally that counts the categories or ids of column k. `set` is the schema that
+// a user configured. If that schema already lists all of the column's values, newTally returns nil.
 func newTally(table *schemas.Schema, k int, set *schemas.Schema) *tally {
 	c, known := &table.Columns[k], map[string]bool{}
 	if len(c.Categories) == 0 || c.Part != "" {
@@ -131,9 +135,9 @@ func (t *tally) observe(row schemas.Row, owner int) {
 	}
 }
 
-// listable returns the column's categories or ids that are safe to share. A value that occurs in
-// fewer than minRows rows counts as rare. The column's first value is always kept, because the list
-// must not be empty. A user configured that value when the column was created.
+// listable returns the column's categories or ids that are safe to share. A value is considered
+// rare if it occurs in fewer than minRows rows. The result must not be empty, so it always includes
+// the column's first value, which a user configured when the column was created.
 func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
 	p := &profile{header: coltype.Of(c.Name), words: map[string]int{}}
 	for i, word := range c.Categories {

@@ -35,11 +35,12 @@ type leafUser struct {
 }
 
 // LEAF reads a data set that is partitioned by user, in LEAF's JSON layout (Caldas et al. 2018).
-// The file, which may be compressed with gzip, holds one object with the keys train and test. Each
-// split has users, num_samples and user_data. A user's data consists of x, a list of equal-length
-// feature vectors, and y, a list of classes numbered from 0. Examples are returned in the order in
-// which the users are listed. For each training example, owners holds the index of its user in
-// users.
+// The file may be compressed with gzip. It holds one object with the keys "train" and "test". Each
+// of these has the keys "users", "num_samples" and "user_data". In a user's data, "x" is a list of
+// equal-length feature vectors, and "y" is a list of classes numbered from 0.
+//
+// Examples are returned in the order in which the users are listed. For each training example,
+// `owners` holds the index of its user in `users`.
 func LEAF(path string) (train, test datasets.Set, owners []int32, users []string, err error) {
 	f, err := readLEAF(path)
 	if err != nil {

@@ -25,17 +25,18 @@ func (p *History) checkEmptied(c *Column, open int) *Warning {
 	// Warn only if the column was usually filled in earlier imports. A column that was often empty,
 	// such as a discount, can legitimately become all empty.
 	//
-	// Also require enough earlier values. Equal values in consecutive rows, such as a day's
-	// rainfall, count only once, because they are not independent evidence.
+	// The earlier imports must also have supplied at least minHistory values. A value that repeats
+	// in consecutive rows, such as a day's rainfall, counts only once, because the repeats are not
+	// independent evidence.
 	if 2*p.fill.filled < p.fill.rows || p.since.all().runs+p.before.all().runs < minHistory {
 		return nil
 	}
 	w := &Warning{Kind: Emptied, Level: Possible, Line: c.firstLine, Hint: "check how the file was " +
 		"exported",
 		Message: "all values are 0 or empty, which was not the case in any earlier import"}
-	// Decide how many rows must get a non-zero value before the warning is cleared. Correct data
-	// may contain zeros too. So estimate from earlier imports how many of these rows should be
-	// non-zero, and require half that number.
+	// The warning is cleared once enough of the empty rows have been given a non-zero value.
+	// Correct data may contain zeros too. So estimate from earlier imports how many of these rows
+	// should be non-zero, and require half that number.
 	rows := (c.magnitudes.zeros + c.missing - open) * p.fill.filled / (2 * p.fill.rows)
 	w.Pending = Pending{Rows: rows, Small: true}
 	if 10*p.fill.filled >= 9*p.fill.rows {

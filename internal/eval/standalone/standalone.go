@@ -1,12 +1,12 @@
 // Package standalone trains a model without federation: a local model on one node's rows, or a
-// pooled model on the rows of all nodes. The demo, choir try, choir train and the nodes' own local
-// models all use it, so their results are comparable. Baselines that need no training are in
-// package eval.
+// pooled model on the rows of all nodes. It is used by the demo, by `choir try` and `choir train`,
+// and for the nodes' own local models, so all their results are comparable. Baselines that need no
+// training are in package eval.
 //
 // Training consists of passes over the rows. Each pass is like a node's local training in one
-// round, but without the server step, noise or logit adjustment, which only federated training
-// needs. Training ends according to the job's early stopping rule, and keeps the parameters from
-// the pass that is best on the validation rows.
+// round. It omits the server step, noise and logit adjustment, which only federated training needs.
+// Training ends according to the job's early stopping rule, and keeps the parameters from the pass
+// that is best on the validation rows.
 //
 //	cfg := standalone.ForJob(algorithm, rounds, stop)
 //	result, err := standalone.Train(ctx, cfg, params, examples)
@@ -23,9 +23,9 @@ import (
 	"choir.example/model/task"
 )
 
-// These early stopping defaults apply if the job has a fixed number of rounds. The job's number of
-// rounds is ignored, because training without federation may need many more or many fewer passes
-// over the data.
+// These are the early stopping defaults for a job that has a fixed number of rounds. That number
+// does not limit the passes, because training without federation may need many more or many fewer
+// passes over the data than the job has rounds.
 const (
 	defaultPasses   = 200
 	defaultPatience = 10
@@ -78,8 +78,9 @@ type Examples struct {
 	X, Y   []float32
 	Source model.Source // if not nil, used instead of X and Y
 
-	// Validate evaluates a model on the validation rows, and Task computes the metrics from the
-	// result. If Validate is nil, all passes run and the last one is kept.
+	// Validate evaluates a model on the validation rows. The Task field turns the result into
+	// metrics. If Validate is nil, training runs all passes and keeps the parameters of the last
+	// one.
 	Validate func(*model.Predictor) (model.Evaluation, error)
 	Task     task.Task
 }

@@ -1,8 +1,13 @@
-// Package capability checks that the parts of a job are compatible. A job has four main parts: a
-// model family, a protection (its differential privacy mechanism, if any), a strategy, and an
-// encoding of updates (masked or not). Each part offers a set of traits, such as per-example
-// gradients. These four parts and the job's other settings can also need traits. Check compares
-// needs with offers and describes any conflict:
+// Package capability checks that the parts of a job are compatible. A job has four main parts:
+//
+//   - a model family
+//   - a protection, which is the job's differential privacy mechanism, if any
+//   - a strategy
+//   - an encoding of updates, masked or not
+//
+// Each part offers a set of capabilities (Traits), such as per-example gradients. A part, or any
+// other setting of the job, can also need capabilities. Check returns an error if a needed
+// capability is not offered:
 //
 //	err := capability.Check(
 //		capability.Part{Role: capability.Family, Name: "an external model", Offers: capability.Gradients},
@@ -37,7 +42,7 @@ const (
 // capability that another part must offer.
 type Traits uint32
 
-// These are the individual capabilities. The traits table below describes each one, and names the
+// These are the individual capabilities. The variable `traits` describes each one, and names the
 // part of a job that must offer it.
 const (
 	Gradients Traits = 1 << iota
@@ -104,23 +109,22 @@ type Part struct {
 	// Instead is the fix that error messages suggest if this part conflicts with another, such as
 	// "use recommend: neural". If it is empty, they suggest removing the key from the job file.
 	Instead  string
-	Protocol uint32 // oldest protocol version that supports the part; 0 means all versions
+	Protocol uint32 // oldest protocol version that supports this part of a job; 0 means all versions
 	Rounds   uint64 // maximum number of useful training rounds; 0 means no limit
 	// UsualRounds is a model family's default limit on the number of rounds, if it has one. It
-	// applies to jobs without a `rounds` setting. Such a job stops early if it does not improve for
-	// the number of rounds given by the Patience field.
+	// applies to jobs without a `rounds` setting. Such a job stops early after `Patience` rounds
+	// without improvement.
 	UsualRounds uint64
 	Patience    uint32
-	// Inputs names the only way of encoding columns as model inputs that a model family supports.
-	// It becomes the default for the job's `inputs` setting. It is empty if the family has no such
-	// restriction.
+	// Inputs is set if a model family supports only one way of encoding columns as model inputs. It
+	// names that encoding, which becomes the default for the job's `inputs` setting.
 	Inputs string
 	// Sparse is true if a model family's updates are mostly zeros. They are then sent in a sparse
 	// format, unless the job uses secure aggregation.
 	Sparse bool
-	// FixedGroups is true if a model family's secure aggregation groups must keep the same members
-	// in every round. This is needed if a node's update barely changes between rounds. If such a
-	// node missed a round, the difference between two sums of its group would reveal its update.
+	// FixedGroups is true if a model family requires secure aggregation groups to keep the same
+	// members in every round. This is needed if a node's update barely changes between rounds. If
+	// the node missed a round, subtracting its group's sums of two rounds would reveal that update.
 	FixedGroups bool
 	// Recounts is true for a model family whose nodes send counts instead of gradients in some
 	// rounds. The function family.Recounts identifies those rounds.
@@ -159,11 +163,11 @@ func (r *ConflictError) Error() string {
 }
 
 // Check returns an error if one part of a job needs a capability that another part does not offer.
-// Each capability is provided by one kind of part (Role), such as the model family. If no part of
-// that kind is passed, the capability is not checked.
+// Each capability must be offered by the part with a particular Role, such as the model family. If
+// the arguments include no part with that Role, the capability is not checked.
 //
-// Check reports only the first conflict, as a ConflictError. It is wrapped in a setting.Error that
-// names the setting which needs the capability.
+// Check reports only the first conflict, as a ConflictError wrapped in a setting.Error. The
+// setting.Error names the setting that needs the capability.
 func Check(all ...Part) error {
 	for _, p := range all {
 		for _, t := range traits {

@@ -30,14 +30,16 @@ type Training struct {
 
 const (
 	// rowsPerNoise is the empirical factor that converts a job's total noise into the number of
-	// rows that the job needs; see UnitsNeeded. It was measured on the BANKING77 data set, as the
-	// point at which a classifier on top of a pretrained encoder reaches an accuracy of one third.
+	// rows that the job needs; see UnitsNeeded. It was measured on the BANKING77 data set, with a
+	// classifier on top of a pretrained encoder. The rows were considered enough when the accuracy
+	// reached one third.
 	rowsPerNoise = .4
 	// DefaultUnits is the number of rows or users to assume when the true number is unknown.
 	DefaultUnits = 10_000
 	// minReportedUnits is the threshold for warning the user about how much data a private job
 	// needs. The warning appears if the job needs at least this many rows or users. Jobs with text
-	// columns always get the warning, because small federations often have fewer than 1000 texts.
+	// columns get the warning even below the threshold, because small federations often have fewer
+	// than 1000 texts.
 	minReportedUnits = 1000
 )
 
@@ -45,9 +47,10 @@ const (
 // despite the noise. It returns 0 if it has no estimate: for images, recommenders, and jobs without
 // a schema or without differential privacy.
 //
-// The estimate assumes K classes and P parameters, and that each class has 1/K of the rows and of
-// the parameters. The summed gradients of a class must exceed the noise on its parameters. A node
-// that adds the full noise, with standard deviation σ, contributes noise of norm σ·√(P/K).
+// To learn a class, the sum of its gradients must exceed the noise on its parameters. With K
+// classes and P parameters, each class is assumed to have 1/K of the rows and P/K parameters. If a
+// node adds noise with standard deviation σ to each parameter, the noise on one class has norm
+// σ·√(P/K).
 func (t Training) UnitsNeeded() float64 {
 	p, s := t.Privacy, t.Schema
 	if !p.Protects() || s == nil || s.Image != nil || s.LabelColumn().Kind == schemas.ID ||
@@ -58,17 +61,18 @@ func (t Training) UnitsNeeded() float64 {
 	if mechanism.SharesNoise(p) {
 		draws /= float64(mechanism.MasksOf(p).HideAmong)
 	}
-	// Training takes many noised steps, each on a sample of the rows. Compute the noise multiplier
-	// of one step over all rows that would have the same signal-to-noise ratio.
+	// Training takes many noisy steps, each on a sample of the rows. Treat them as a single step
+	// over all rows, and compute the noise multiplier that gives this step the same signal-to-noise
+	// ratio.
 	noise := p.NoiseMultiplier / p.SampleRate / math.Sqrt(float64(t.Rounds)*float64(p.Steps))
 	return rowsPerNoise * noise * math.Sqrt(max(draws,
 		1)*t.essentialParams()*float64(max(s.Classes(), 1)))
 }
 
-// essentialParams estimates the number of parameters that the model must learn to be useful.
-// Embeddings are normally excluded if the schema also has numeric or categorical columns, because
-// the model can learn from those columns instead. If embeddings are included, their parameters
-// count four times, because each row trains only a few of them.
+// essentialParams estimates the number of parameters that the model must learn to be useful. If the
+// schema has numeric or categorical columns, embeddings are normally left out of the estimate,
+// because the model can learn from those columns instead. Otherwise each embedding parameter is
+// counted four times, because a row trains only a few of these parameters.
 func (t Training) essentialParams() (n float64) {
 	_, plain := t.Schema.IDColumn()
 	for _, l := range t.Network.Layers() {
@@ -103,7 +107,7 @@ func (t Training) NoiseWarning(units int) string {
 
 // UnitsWarning is like NoiseWarning, for use when the actual number of rows is unknown. The warning
 // states how many rows are needed. It returns "" if the job has no text columns and needs fewer
-// than minReportedUnits.
+// than minReportedUnits rows or users.
 func (t Training) UnitsWarning() string {
 	isText := func(c schemas.Column) bool { return c.Kind == schemas.Text }
 	if t.Schema == nil || !slices.ContainsFunc(t.Schema.Columns, isText) {

@@ -7,11 +7,10 @@ import (
 	"choir.example/internal/encoding/intcodec"
 )
 
-// This file chooses the quantisation steps with which masked updates are compressed. A step must
-// match the magnitude of the round's sum, which is not known in advance, so it is estimated from
-// the sums of earlier rounds. The estimate is the root mean square of a vector's weighted sum,
-// divided by the group's sumNormFactor. All arithmetic in this file gives the same results on every
-// processor.
+// This file chooses the quantisation step sizes for compressing masked updates. A step size must
+// match the magnitude of the round's sum. That magnitude is not known in advance, so it is
+// estimated from earlier rounds. The estimate is the root mean square of a group's weighted sum,
+// divided by sumNormFactor. All arithmetic in this file gives the same results on every processor.
 
 // maxStepDecrease limits how much the quantisation step of compressed masked updates can shrink
 // from one round to the next. A finer step covers a smaller range of values. Without this limit,

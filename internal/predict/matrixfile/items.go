@@ -198,8 +198,9 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 	const sampleLines = 100
 	width := len(all.at(first))
 	k, dense := width/2, width == int(c.Max)+1
-	// A line may list k items and then their k scores, or the scores first. `front` stays true if
-	// the first half of every sampled line could be items, and `back` if the second half could.
+	// A line may list k items followed by their k scores, or the scores followed by the items.
+	// Examine a sample of the lines to find out which. `front` stays true if the first half of
+	// every line could be items. `back` stays true if the second half could.
 	front, back := width%2 == 0, width%2 == 0
 	for i := first; i < min(all.n, first+sampleLines); i++ {
 		line := all.at(i)
@@ -221,8 +222,10 @@ func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, er
 }
 
 // onlyItems detects a file that lists items but no scores. It reports whether every line in the
-// range [from, to) contains only distinct items, optionally padded with 0 or -1. Integer scores can
-// look like item ids, so a half of the columns that decreases in every line is taken to be scores.
+// range [from, to) contains only distinct items, optionally padded with 0 or -1.
+//
+// Integer scores can look like item ids. If the first or the second half of the line is always in
+// descending order, onlyItems therefore assumes that this half holds scores, and returns false.
 func (c catalogue) onlyItems(all lines, from, to int) bool {
 	k, longest := len(all.at(from))/2, 0
 	falling := func(a, b cell) int { return cmp.Compare(b.number, a.number) }
@@ -247,8 +250,8 @@ func (c catalogue) onlyItems(all lines, from, to int) bool {
 }
 
 // mayBeItems reports whether the cells could be a list of items, which means that they are all
-// names or integers. Set orScores if the line's length also fits a list with one score per item.
-// The cells then count as items only if they are all distinct.
+// names or integers. Set `orScores` if the line could also be a list of scores, because it has one
+// cell for every item id. In that case the cells must also be distinct.
 func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	seen := map[cell]bool{}
 	for _, x := range cells {

@@ -9,9 +9,9 @@ import (
 const latinLookalikes = "аеорсухѕіјԁԛԝһӏѵѡ" + "αικνορυχγϳ" + "օոսհզց"
 
 var (
-	// alphabetic matches a run of characters other than separators and Chinese, Japanese or Korean
-	// characters. Those three scripts are excluded because they often appear next to Latin letters
-	// but do not resemble them.
+	// `alphabetic` matches one word of a name. Words end at hyphens and underscores, and at
+	// Chinese, Japanese or Korean characters. Those three scripts often appear next to Latin
+	// letters, but cannot be mistaken for them.
 	alphabetic = regexp.MustCompile(`[^\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー_-]+`)
 	latin      = regexp.MustCompile(`\p{Latin}`)
 )

@@ -34,10 +34,10 @@ var (
 	// least two, because a single one, such as u1234, is more likely an identifier that a user
 	// chose.
 	codePoints = regexp.MustCompile(`\bu[0-9a-f]{4,5}(-u[0-9a-f]{4,5})+\b`)
-	// `word` matches one word of a message, which Show then tries to decode. A whole path, URL or
-	// KEY=VALUE pair counts as one word, so that Show leaves it unchanged. So does a schema line
-	// such as "name: ID", because a schema file must contain the identifier and not the decoded
-	// name.
+	// `word` matches one word of a message. The Show function tries to decode each match. A whole
+	// path, URL or KEY=VALUE pair is a single match, so that Show leaves it unchanged. A schema
+	// line such as "name: ID" is also a single match, because a schema file must contain the
+	// identifier and not the decoded name.
 	word     = regexp.MustCompile(`(\bname: )?[\pL\pN_./\\=%-]*[\pL\pN_/\\=%-]`)
 	htmlPart = regexp.MustCompile(`(?s)<pre\b.*?</pre>|<[^>]*>|[^<]+`)
 )

@@ -55,9 +55,9 @@ func FromEnvironment(getenv func(string) string) Config {
 
 var variablePattern = regexp.MustCompile(`\$(\w+|\{\w+\})`)
 
-// expand expands a leading ~ or ~USER, and any environment variables that are set, as
-// huggingface_hub does. Values from a systemd unit or an .env file have not been expanded by a
-// shell. expand returns "" if the home directory is unknown.
+// expand expands a leading ~ or ~USER in a path, and any environment variables that are set.
+// Python's huggingface_hub does the same. This is needed because no shell expands a path that comes
+// from a systemd unit or an .env file. expand returns "" if the home directory is unknown.
 func expand(path string, getenv func(string) string) string {
 	first, rest, _ := strings.Cut(filepath.ToSlash(path), "/")
 	if name, found := strings.CutPrefix(first, "~"); found {

@@ -74,8 +74,8 @@ type Leak struct {
 }
 
 const (
-	// Label leakage is suspected if a model's score closes at least this fraction of the gap
-	// between a constant prediction and a perfect one. The fraction corresponds to an AUC of 0.98,
+	// Label leakage is suspected if a model's skill is at least this high. Skill is 0 for a
+	// constant prediction and 1 for a perfect one. A skill of 0.96 corresponds to an AUC of 0.98,
 	// or to 1/25 of the constant prediction's RMSE.
 	suspectSkill = .96
 	// Label leakage is also suspected if a very good model depends on a single column. "Very good"

@@ -80,8 +80,8 @@ func CheckTrees(l nn.LayerSpec) error {
 		nn.CheckRange("bins", cmp.Or(l.Bins, defaultBins), 2, trees.MaxBins))
 }
 
-// boostedTrees is the family of gradient-boosted trees. Every round runs one training step of
-// package trees.
+// boostedTrees is the model family of gradient-boosted trees. Package `trees` implements the
+// training, and each round runs one step of it.
 type boostedTrees struct {
 	*trees.Ensemble
 	layer  nn.LayerSpec

@@ -41,9 +41,9 @@ func (l Layout) Encode(
 	return file, nil
 }
 
-// untransposed returns the tensors that Encode writes to a file. The tensors share memory with the
-// arguments. Their float32 weights therefore still have the input axis first, and must be
-// transposed for the file.
+// untransposed returns the tensors that Encode writes to a file, before their weights are
+// transposed. The tensors share memory with the arguments, so float32 weights still have the input
+// axis first. The file needs the output axis first.
 func (l Layout) untransposed(params []float32, quantised []Int8Tensor) []safetensors.Tensor {
 	var ts []safetensors.Tensor
 	for i, t := range l {
@@ -85,9 +85,9 @@ func (q Int8Tensor) fileTensors(t Tensor) []safetensors.Tensor {
 	return []safetensors.Tensor{scales, storedTensor(t.Name, "I8", FileShape(t), raw.Bytes(q.Weights))}
 }
 
-// FromFile reads the network's parameters from the tensors of a file. A float32 file is returned in
-// the first result, and an int8 file in the second. The file must contain exactly the tensors of
-// the layout.
+// FromFile reads the network's parameters from the tensors of a file. It returns them in `params`
+// for a float32 file, and in `quantised` for an int8 file. The file must contain exactly the
+// tensors of the layout.
 func (l Layout) FromFile(
 	file map[string]safetensors.Tensor,
 ) (params []float32, quantised []Int8Tensor, err error) {
@@ -107,8 +107,8 @@ func (l Layout) FromFile(
 	}
 	// Check all tensors before allocating, so that a small file cannot cause a large allocation.
 	// Even a sparse tensor takes one bit per weight in the file, so the allocation is at most eight
-	// times the file size. Tensors whose `Grows` field is true can need more memory, because the
-	// file omits their trailing zeros.
+	// times the file size. The exception is a tensor whose `Grows` field is true, because the file
+	// omits its trailing zeros.
 	for _, t := range l {
 		if err := t.checkFile(file, int8 && t.numScales() > 0); err != nil {
 			return nil, nil, err

@@ -45,10 +45,10 @@ func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 
 func isRaw(s schemas.Spread) bool { return s.Deviation > 0 }
 
-// rawOutputSpreads returns the mean and standard deviation of each output of a layer that is still
-// a raw (unscaled) value. The entries for other outputs are zero. It returns nil if the layer's
-// output is not a vector. The map `raw` holds the results for the preceding layers, keyed by layer
-// name.
+// rawOutputSpreads finds the outputs of a layer that are still raw (unscaled) values, and returns
+// their means and standard deviations. The entries for other outputs are zero. It returns nil if
+// the layer's output is not a vector. The map `raw` holds the results for the preceding layers,
+// keyed by layer name.
 func rawOutputSpreads(
 	l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread,
 ) (out []schemas.Spread) {

@@ -80,8 +80,8 @@ func integers(shape []int, list ...int64) value {
 	return value{present: true, shape: shape, batchAxis: noAxis, ints: list}
 }
 
-// viewOf returns a value with the given shape that refers to the elements of l's output in memory
-// order. The last argument is the index of the batch axis.
+// viewOf returns a value that presents the output of layer l in the given shape, without reordering
+// its elements. `rows` is the index of the batch axis.
 func (b *builder) viewOf(l *layer, shape []int, rows int) (value, error) {
 	v := value{present: true, shape: shape, batchAxis: rows, float: true, layer: l}
 	if err := b.chargeBudgetLike(v, shape); err != nil {

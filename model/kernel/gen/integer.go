@@ -52,8 +52,9 @@ func (g *generator) fromFixed() {
 	g.end()
 }
 
-// toFixed emits the kernel for ToFixed or ToFixedRandomly. It computes in float64, so each vector
-// of x becomes two vectors. The kernel counts the values outside the limit.
+// toFixed emits the kernel for ToFixed or ToFixedRandomly. The kernel computes in float64, so each
+// vector of float32 inputs becomes two vectors. It returns the number of values that exceed its
+// `limit` argument.
 func (g *generator) toFixed(randomly bool) {
 	if randomly {
 		g.begin("toFixedRandomly",
@@ -178,7 +179,7 @@ func (g *generator) halfToInt(s, x reg.VecVirtual, half int) {
 func (g *generator) clampDouble(s, low, high reg.VecVirtual, count reg.GPVirtual) {
 	clamped, bits := g.vec(), g.GP64()
 	g.VMINPD(high, s, clamped)
-	g.VMAXPD(low, clamped, clamped) // a NaN has become a limit here, and is set to zero below
+	g.VMAXPD(low, clamped, clamped) // this turns a NaN into a limit; it is set to zero below
 	const notEqual = 4              // this comparison predicate is also true if an operand is NaN
 	if g.wide() {
 		changed, isNumber := g.K(), g.K()

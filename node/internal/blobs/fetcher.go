@@ -108,10 +108,15 @@ func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte
 	return f.Client.Fetch(ctx, d)
 }
 
-// fetchCached returns a blob that a task needs, and avoids a full download if it can. It first
-// tries the cache, then diffs from an earlier model, then the release that is saved on disk, and
-// then computing the blob locally. It caches the result, replacing the blobs of the job's earlier
-// tasks.
+// fetchCached returns a blob that a task needs. To avoid a full download, it first tries these
+// sources in order:
+//
+//   - the cache
+//   - diffs from an earlier model
+//   - the release that is saved on disk
+//   - computing the blob locally
+//
+// The result replaces the blobs of the job's earlier tasks in the cache.
 func (f *Fetcher) fetchCached(
 	ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job,
 ) (body []byte, err error) {

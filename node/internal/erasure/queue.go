@@ -30,8 +30,8 @@ const (
 
 // Config holds the limits that protect a node's rows from mistaken erasure orders.
 type Config struct {
-	// how long an erasure order only hides the rows, so that you can still cancel it; counts only
-	// while the node runs; 5m to 30d; default: 72h
+	// how long the node waits before it destroys a customer's rows; until then the rows are hidden
+	// and you can cancel the erasure order; only uptime counts; 5m to 30d; default: 72h
 	Delay time.Duration `yaml:"delay"`
 	// maximum number of erasure orders executed per 24 hours of uptime; further orders wait;
 	// default: 100
@@ -252,8 +252,8 @@ func (q *Queue) hide(ctx context.Context) error {
 	err := q.Rows.Suspend(ctx, ids, fresh, q.Incomplete.Load())
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// The rows could not be hidden. Put the customers back in q.fresh, so that the next attempt
-	// still deletes their cached predictions.
+	// If the rows could not be hidden, put their customers back in the list q.fresh. The next
+	// attempt will then delete those customers' cached predictions.
 	if err != nil {
 		q.fresh, q.stale = append(q.fresh, fresh...), true
 	}

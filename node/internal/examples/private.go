@@ -12,8 +12,8 @@ import (
 //
 // Each user contributes at most their first MaxRowsPerUser rows. That limit depends only on the
 // memory budget and the schema, so one user's contribution does not depend on other users' rows.
-// All rows are loaded at once only if their total number is within the limit, so the limit holds in
-// that case too.
+// Private loads all rows at once only if there are at most MaxRowsPerUser in total, so no user can
+// exceed the limit that way.
 type Private struct {
 	*rows
 	privacy    fedavg.Privacy

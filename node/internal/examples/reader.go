@@ -32,8 +32,8 @@ type Reader struct {
 	snapshot *store.Snapshot
 	schema   *schemas.Schema
 	conversion
-	// This second conversion is to another reader's schema. Rows that it rejects are skipped too;
-	// see Intersect.
+	// `second` converts rows to the schema of another reader. This reader skips the rows that the
+	// other schema rejects; see Intersect.
 	second   conversion
 	values   int // number of values per row
 	gathers  bool
@@ -59,8 +59,8 @@ type Reader struct {
 	batch store.Batch
 
 	encoded []encodedColumn
-	// This function returns the context that Reader.Watch created. Cancelling that context stops
-	// text encoding. The field may be nil.
+	// `watched` returns the context that Reader.Watch created. Cancelling that context stops the
+	// reader from encoding texts. The field may be nil.
 	watched func() context.Context
 }
 
@@ -111,7 +111,7 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	case own == nil:
 		return nil, &ReadError{store.ErrNoSchema}
 	// Identical schemas need no conversion, unless the model's inputs are texts. Older rows may
-	// store only hashes of their texts, and it is the conversion that skips such rows.
+	// store only hashes of their texts, and the conversion is needed to skip such rows.
 	case own.Digest() == other.digest && schema.Inputs() != textvalue.Inputs:
 	case store.Misfit(own, schema) != "":
 		return nil, &ReadError{fmt.Errorf("the table's rows do not match schema %s: %s",
@@ -190,9 +190,9 @@ func (r *Reader) used(part store.Part) (*rows, error) {
 }
 
 // Statistics computes the sums for the column statistics from at most maxRows training rows. It
-// normally uses the first rows. It uses evenly spaced rows instead if there are more than
-// DefaultMaxRows rows, or if the run trains on recent rows only. In those cases the first rows may
-// be unrepresentative, for example all from one year or one class.
+// normally uses the first rows. These may be unrepresentative, for example all from one year or one
+// class. It therefore uses evenly spaced rows if there are more than DefaultMaxRows rows, or if the
+// run trains on recent rows only.
 func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err error) {
 	s, err := r.used(store.Train)
 	if err != nil {
@@ -220,9 +220,9 @@ func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err erro
 	return sums, summed, err
 }
 
-// Train stores the training examples and their cache in `work`. Set `tally` if the model learns
-// from sums over its examples, as trees do. Such a model reads the examples in order and caches
-// some state for each example.
+// Train prepares `work` for training, by giving it the training examples and their cache. Set
+// `tally` if the model learns from sums over its examples, as trees do. Such a model reads the
+// examples in order and caches some state for each example.
 func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool) error {
 	k := r.cacheFor(stats)
 	s, err := r.used(store.Train)
@@ -242,9 +242,9 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	k.changes = false
 	switch {
 	case kept != nil:
-	// Load all features into memory if they fit. However, stream the examples if the table keeps
-	// changing and the model caches state for each example (`tally`). That state survives changes
-	// to the table only if the examples are streamed.
+	// Load all features into memory if they fit. The exception is a model that caches state for
+	// each example (`tally`) while the table keeps changing. Its examples are streamed instead,
+	// because the state of loaded examples is lost whenever the table changes.
 	case n*each <= room && !(tally && changes):
 		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)

@@ -10,7 +10,8 @@ import (
 )
 
 // readReplaceable reads a file whose loss does not weaken security. If all copies of the file are
-// damaged, it removes them and records a repair with the description `then`.
+// damaged, it removes them and records this as a repair. The argument `then` is the description of
+// that repair.
 func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bool, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {

@@ -8,9 +8,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// LaterRestoreError means that the node rejected a restore of the federation from a backup.
-// Restores are numbered, and the node has already accepted one from another coordinator with the
-// same or a higher number.
+// LaterRestoreError means that the node rejected a restore of the federation from a backup. Each
+// restore has a sequence number. The node has already accepted another coordinator's restore, whose
+// number is at least as high as that of the rejected one.
 type LaterRestoreError struct{ restored, Followed uint64 }
 
 func (e *LaterRestoreError) Error() string {

@@ -192,8 +192,8 @@ func (r *Records) check(job string, round uint64) error {
 }
 
 // HasEvaluated reports whether the node has already contributed its evaluation of the given model.
-// That is the case if the model was the starting point of the last round that the node helped to
-// unmask. HasEvaluated also returns true if the history is unreadable.
+// It looks at the last round that the node helped to unmask, and returns true if that round started
+// from this model. It also returns true if the job's unmaskHistory is unreadable.
 func (r *Records) HasEvaluated(job string, model []byte) bool {
 	u, err := r.history(job)
 	return err != nil || len(model) > 0 && bytes.Equal(u.model, model)
@@ -207,9 +207,8 @@ func (u unmaskHistory) allows(round uint64, s sumID) error {
 	return u.allowsSum(s)
 }
 
-// with returns the history after adding the sum s. A sum is added only if its values could be
-// requested again. If the history is full, the oldest sum is dropped. Sums over a fixed set of
-// nodes are never dropped.
+// with returns the history with the sum s added. It skips s if nodes never send the same values
+// again. If the history is full, it drops the oldest sum that is not over a fixed set of nodes.
 func (u unmaskHistory) with(s sumID) unmaskHistory {
 	if s.content == [32]byte{} || slices.Contains(u.sums, s) {
 		return u

@@ -35,19 +35,23 @@ type comparison struct {
 	delay time.Duration
 }
 
-// isOutdated reports whether a rejected release should be evaluated again. It returns false until
-// c.delay has passed. After that, it returns true if the rows have changed. If the job has detected
-// concept drift, it also returns true once a day has passed, because some rows may have become too
-// old to be used.
+// isOutdated reports whether a rejected release should be evaluated again. The last evaluation must
+// be at least c.delay old, and one of the following must hold:
+//
+//   - The node's rows have changed.
+//   - The job has detected concept drift, and the last evaluation is at least a day old. Some rows
+//     may have become too old to use since then.
 func (c comparison) isOutdated(rows acceptance.TableVersion, b acceptance.Basis) bool {
 	age := time.Since(c.at)
 	return age >= c.delay && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
 }
 
-// retryRefused evaluates rejected releases again if the node's rows have changed, and installs
-// those that no longer perform worse. This happens at most once per retryCheckInterval, and not
-// while training is paused. If a recall has left a model without any release, the model's rejected
-// release is installed immediately. retryRefused returns the time until it should be called again.
+// retryRefused evaluates rejected releases again if the node's rows have changed. It installs those
+// that no longer perform worse than the release in use. It checks at most once per
+// retryCheckInterval, and not while training is paused. However, if a recall has left a model
+// without any release, the model's rejected release is installed immediately.
+//
+// The result is the time until retryRefused should be called again.
 func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 	wait = maxRefetchDelay
 	due := time.Since(f.retried) >= retryCheckInterval
@@ -64,8 +68,8 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 		last, tried := f.compared[name]
 		rows := f.Evaluator.TableVersion(name)
 		// If a recall has left the model without a release, try the rejected release immediately.
-		// It is retried in this way only when the table version changes. That version stays the
-		// same while no release is in use, so there is only one such try.
+		// This happens only once: another immediate try requires a new table version, and the table
+		// version does not change while no release is in use.
 		lost := used == nil && (!tried || rows != last.rows)
 		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Paused() {
 			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)

@@ -8,8 +8,11 @@ import (
 )
 
 // checkWindow validates a private job that reads only recent days (the `window` setting). It makes
-// two checks that need more than the JobSpec. First, the table must have a key column. Second, a
-// recurring job that needs public validation rows must have them.
+// two checks that need more information than the JobSpec holds:
+//
+//   - The table must have a key column.
+//   - If the job is recurring and the nodes cannot evaluate its models, it must have public
+//     validation rows.
 func (s *Submission) checkWindow() error {
 	if s.file.Window == "" {
 		return nil

@@ -17,21 +17,23 @@ import (
 // A combined file holds the rows of several shops. One of its columns identifies the shop of each
 // row.
 
-// Group lists the column values whose rows `choir try --nodes-by` assigns to one node.
+// Group is a set of values of one column. The command `choir try --nodes-by` assigns all rows with
+// these values to one node.
 type Group struct {
 	Name   string // the name that choir try displays
 	Values []string
 }
 
-// unscreened matches any letter in a writing system for which choir cannot detect people's names.
-// Split never names a shop after a value that contains such a letter. The value could be a person's
-// name, and node names stay in the audit log permanently.
+// `unscreened` matches any letter in a writing system for which choir cannot detect people's names.
+// The Split function never uses a column value with such a letter as a shop's name. The value could
+// be a person's name, and node names stay in the audit log permanently.
 var unscreened = regexp.MustCompile(
 	`[^\PL\p{Latin}\p{Cyrillic}\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}ー]`)
 
-// Split divides a shop with a combined file (`all`) into one shop per group. Each new shop has the
-// same file and format options, but reads only the rows whose value in the given column belongs to
-// its group. If several shops would get the same node name, they get numbered names instead.
+// Split turns one shop (`all`), whose file holds the rows of several shops, into one shop per
+// group. Each new shop has the same file and format options. It reads only the rows in which the
+// given column has one of its group's values. If several shops would get the same node name, they
+// get numbered names instead.
 func Split(all Shop, column string, groups []Group) []Shop {
 	shops, count := make([]Shop, len(groups)), map[string]int{}
 	for i, g := range groups {

@@ -15,8 +15,10 @@ type Cell struct {
 	Text   string
 	Number bool // true for a typed number, whose Text always uses a decimal point
 	// These two fields help to detect long numbers, such as ids, that were rounded by the program
-	// that wrote the file. The cell's number has lost digits if the program's precision is `LostAt`
-	// or lower. The number's digits prove that the program's precision is at least `Shows`.
+	// that wrote the file. That program's precision is not known in advance.
+	//
+	//   - `LostAt` is the highest precision at which this number would have lost digits.
+	//   - `Shows` is a lower bound on the precision, deduced from this number's digits.
 	LostAt, Shows Precision
 	Formula       Formula
 }

@@ -97,8 +97,8 @@ func (p *part) attr(name string) string {
 // each reads a metadata file of the workbook, such as the styles or the list of sheets, and calls
 // the callback for every XML token.
 func (r *Reader) each(name string, see func(*part)) error {
-	// Limit the size of this XML file in order to limit memory use. Callers keep data from the file
-	// in memory, but that data is always smaller than the file.
+	// Callers keep data from this XML file in memory, but never more than the size of the file.
+	// Limiting the file's size therefore limits memory use.
 	if f := r.parts[name]; f != nil && f.UncompressedSize64 > uint64(r.file.Room.Bytes()) {
 		return fmt.Errorf("the workbook's part %.80q needs more memory than the reader's limit of %d "+
 			"MiB; copy the values to a new workbook, or save them as CSV UTF-8",

@@ -79,8 +79,9 @@ const (
 	KeysFileName = "store.keys"
 )
 
-// layout is the version string of the file format. Any future version string must differ from it in
-// at least two bits, because a one-bit difference is treated as file damage.
+// layout is the version string of the file format. A stored version that differs from it in only
+// one bit is treated as file damage. Any future version string must therefore differ from this one
+// in at least two bits.
 const layout = "3"
 
 var (

@@ -38,8 +38,8 @@ type rowMatcher struct {
 
 	// verdicts holds the result of comparing the file with each import. The run method sets it.
 	verdicts []overlap.Verdict
-	// `copies` counts the stored rows that equal a row of the file but remain unpaired, because
-	// that row is already paired. It is set by rowMatcher.run.
+	// `copies` counts surplus duplicates among the stored rows. Such a row equals a row of the file
+	// that is already paired with another stored row. rowMatcher.run sets this field.
 	copies int
 
 	// paired holds the rows that are already paired: index 0 for the file's rows, and index 1 for
@@ -157,12 +157,12 @@ func (m *rowMatcher) pairByKind(
 	return pairs, nil
 }
 
-// compare makes one pass over the unpaired rows of the file and of the table. It ignores the
-// columns listed in `without`.
+// compare makes one pass over the unpaired rows of the file and of the table, looking for equal
+// rows. It ignores the columns listed in `without`.
 //
-// For each import i, it calls `trusts` to decide whether the matching rows are real duplicates, and
-// if so sets chosen[i] to true. It then pairs the file's rows with the matching rows of all chosen
-// imports.
+// For each earlier import i, the `trusts` callback decides whether its matches with the file are
+// real duplicates. If they are, compare sets chosen[i] to true. Finally, compare pairs the file's
+// rows with the matching rows of all chosen imports.
 func (m *rowMatcher) compare(
 	ctx context.Context, without []string, counts table.Predicate, chosen []bool,
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
@@ -221,8 +221,8 @@ type rowKinds struct {
 const maxKinds = 16
 
 // of returns a string that identifies the row's group (its kind). The string lists the columns that
-// the row lacks, one per line. It is empty if the row lacks no column, or if a new group would
-// exceed the limit maxKinds.
+// the row lacks, one per line. It is empty if the row lacks no column, or if the row would need a
+// new group and there are already maxKinds groups.
 func (k *rowKinds) of(row schemas.Row) (kind string) {
 	for _, name := range k.columns {
 		at := k.shape.Columns[name]
@@ -277,7 +277,7 @@ func (h *rowHasher) hash(row schemas.Row) overlap.Hash {
 		if math.IsNaN(x) {
 			x = math.NaN()
 		}
-		binary.LittleEndian.PutUint64(h.buffer[8*i:], math.Float64bits(x+0)) // +0 turns -0 into 0
+		binary.LittleEndian.PutUint64(h.buffer[8*i:], math.Float64bits(x+0)) // adding 0 turns -0 into 0
 	}
 	return overlap.Hash{maphash.Bytes(h.seeds[0], h.buffer), maphash.Bytes(h.seeds[1], h.buffer)}
 }

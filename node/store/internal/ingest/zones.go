@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// Predictions derive the hour and day from a timestamp in a particular time zone. A node uses its
-// table's zone for this, or the release's zone if it has no table yet. A new table therefore starts
-// with the release's zone, and gets a different zone only if a user sets one explicitly.
+// To derive the hour and day from a timestamp, a prediction needs a time zone. A node uses its
+// table's zone, or the release's zone if it has no table yet. To keep predictions consistent, a new
+// table starts with the release's zone, unless a user sets another zone explicitly.
 
 // servedZone returns the time zone of a release that the node serves for the named table. It uses
 // the first release whose schema derives hours or days from a timestamp. It returns false if there

@@ -15,9 +15,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// Node is a snapshot of a node's list of tables. While a caller erases or suspends a customer's
-// rows, it must prevent new tables from being added. A table restored from a backup could contain
-// more of that customer's rows.
+// Node is a snapshot of a node's list of tables. The caller must prevent tables from being added
+// while it erases or suspends a customer's rows. Otherwise a table that is restored from a backup
+// could bring back rows of that customer.
 type Node struct {
 	Policy *table.Policy
 	Tables []NamedTable // sorted by name

@@ -72,8 +72,8 @@ func predictExample(
 			e.Inputs = append(e.Inputs, tensor{c.Name, known.Inputs[i].Datatype, []int{1}, []any{value}})
 		}
 	}
-	// Give up if no input value could be generated. A schema with history columns, such as a
-	// recommender's, is an exception, because the customer ID is enough input for it.
+	// Give up if no input value could be generated, unless the schema has history columns. A model
+	// with such columns, such as a recommender, can predict from the customer ID alone.
 	if len(e.Inputs) == 0 && !schema.Gathers() {
 		return nil, nil
 	}
@@ -164,7 +164,7 @@ func postPrediction(
 	return errorReply.Err()
 }
 
-// command returns the choir predict command line that reproduces the example.
+// command returns the `choir predict` command line that reproduces the example.
 func (e *example) command(model string) string {
 	line := "choir predict " + model
 	for _, in := range e.Inputs {

@@ -94,9 +94,11 @@ func (d *deployment) hasSingleNode() bool {
 }
 
 // updateBeforeStart applies any edits in job.yaml to the submitted job before the nodes start, so
-// that an overdue run uses the new settings. It does nothing if the federation has several
-// coordinators, because it might have to wait for them. It ignores errors, because deployment.train
-// later retries the update and reports any error.
+// that an overdue run uses the new settings.
+//
+// If the federation has several coordinators, updateBeforeStart does nothing, because it might have
+// to wait for the other coordinators. Errors are ignored, because deployment.train later retries
+// the job update and reports any error.
 func (d *deployment) updateBeforeStart(ctx context.Context) {
 	if d.state.Job.Name != d.jobOnDisk.Name || d.state.Job == d.jobOnDisk {
 		return
@@ -264,8 +266,8 @@ func (d *deployment) update(
 	return nil
 }
 
-// canStartEarly reports whether choir job continue can start the job's next run early. Private and
-// masked jobs always keep to their schedule.
+// canStartEarly reports whether `choir job continue` can start the job's next run early. Private
+// and masked jobs always keep to their schedule.
 func (d *deployment) canStartEarly() bool {
 	return d.job.Spec.EveryMs > 0 && !jobspec.Declare(d.job.Spec).Guarded()
 }
