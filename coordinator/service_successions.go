@@ -81,9 +81,11 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 	// Validate the transfer before proposing it, so that an invalid request adds no entry to the
 	// Raft log.
 	known, err := s.CheckSuccession(r)
-	// Commit the transfer unless it is already recorded. Also skip the commit if the rows have
-	// spent no privacy budget and the federation's protocol is too old to record transfers. This
-	// loses no spending, and avoids requiring an upgrade.
+	// Commit the transfer of the rows' privacy spending, except in two cases:
+	//
+	//   - The transfer is already recorded.
+	//   - The rows have spent no budget, and the federation's protocol is too old to record
+	//     transfers. There is nothing to transfer, so no upgrade is required.
 	if err == nil && !known &&
 		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
 		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{
@@ -98,7 +100,7 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 
 // checkNoOtherSpender returns an error if any node other than the caller has spent privacy budget.
 // It is used when the caller restores a backup of unknown origin. Such a backup could come from any
-// node, so its rows count as unused only if this check passes.
+// node. Its rows can be assumed to have spent no budget only if no other node has spent any.
 func checkNoOtherSpender(s *state.State, caller string) error {
 	for node := range s.Nodes {
 		if node != caller && s.Ledger.HasPaid(node) {

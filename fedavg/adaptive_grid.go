@@ -13,11 +13,12 @@ import (
 // to the magnitude of the updates.
 const CodecAdaptive = "adaptive"
 
-// At returns a copy of the algorithm for one round of a job with the adaptive codec. That codec
-// changes the spacing of the quantisation grids (the step sizes) in every round. `steps` holds the
-// round's step size for each vector of an update, and is empty in the first round. The copy uses
-// them for its shapes, its grids and its Combine method. Validate untrusted step sizes with
-// CheckSteps first.
+// At returns a copy of the algorithm that uses one round's quantisation step sizes. It is needed
+// for the adaptive codec, which changes the step sizes in every round. The copy's methods, such as
+// Shape, GridOf and Combine, use the given sizes.
+//
+// `steps` has one size for each vector of an update, and is empty in the first round. Validate
+// untrusted step sizes with CheckSteps first.
 func (a *Algorithm) At(steps []int32) *Algorithm {
 	if !a.usesAdaptiveSteps() {
 		return a
@@ -57,9 +58,9 @@ func (a *Algorithm) GridOf(i int) codec.Grid {
 func gridAt(step int32) codec.Grid { return codec.Grid{Range: intcodec.StepSize(step) * MaxQ} }
 
 // stepOf returns the quantisation step size of an update's i-th vector, as an exponent (see
-// intcodec.StepSize). If updates are clipped, all vectors share one norm limit, which is measured
-// in quantisation steps. They must then share one step size too, so they all use that of the first
-// vector.
+// intcodec.StepSize). If updates are clipped, all vectors use the step size of the first vector.
+// They need a common step size because they share one norm limit, which is measured in quantisation
+// steps.
 func (a *Algorithm) stepOf(i int) int32 {
 	if a.Clip > 0 {
 		i = 0
@@ -71,9 +72,11 @@ func (a *Algorithm) stepOf(i int) int32 {
 }
 
 // maxStep returns the largest quantisation step size that the adaptive codec may choose, as an
-// exponent (see intcodec.StepSize). Rounding can increase an update's squared norm by step²/4 per
-// coordinate. If updates are clipped, the result keeps this increase within a sixteenth of the
-// squared clip norm.
+// exponent (see intcodec.StepSize).
+//
+// The limit matters if updates are clipped, because rounding can increase an update's squared norm
+// by step²/4 per coordinate. The limit keeps the total increase within a sixteenth of the squared
+// clip norm.
 func (a *Algorithm) maxStep() int32 {
 	if a.Clip == 0 {
 		return intcodec.CoarsestStep

@@ -39,11 +39,11 @@ type Algorithm struct {
 	// the settings for secure aggregation.
 	Privacy Privacy
 	Sparse  bool // whether zeros are omitted from encoded updates
-	// Recount is the number of rounds in each run of a recurring job, and 0 for other jobs. It is
-	// needed by recommenders that count how often items follow each other, because they count again
-	// in the first round of every run.
+	// Recount is the number of rounds in each run of a recurring job, and 0 for other jobs. Some
+	// recommenders count how often one item follows another. They use this field to find the first
+	// round of each run, in which they recompute those counts.
 	Recount uint64
-	// Began is the number of rounds that the job had before its current run started training.
+	// Began is the number of rounds that preceded the training rounds of the job's current run.
 	// Subtracting it from a round number gives the round's position within the run.
 	Began uint64
 	First []float32 // initial parameters; if nil, the Initial method generates them
@@ -171,9 +171,9 @@ func (a *Algorithm) zeros(n int) [][]float32 {
 // FirstState returns the initial value of the state that the server keeps between rounds. All its
 // values are zero.
 //
-// The state starts with the strategy's vectors. If the robust rule needs its result from the
-// previous round, that result follows, in units of the quantisation grid. It has as many vectors as
-// an update.
+// The state starts with the strategy's vectors. Some robust rules need their own result from the
+// previous round, which is stored after those vectors. That result has as many vectors as an
+// update, and is in units of the quantisation grid.
 func (a *Algorithm) FirstState() [][]float32 { return a.zeros(a.stateVectors()) }
 
 // stateVectors returns the number of vectors in the server's state.
@@ -208,7 +208,8 @@ func (a *Algorithm) Shared(state [][]float32) [][]float32 {
 // FirstMemory returns a node's initial strategy state, which is all zeros.
 func (a *Algorithm) FirstMemory() [][]float32 { return a.zeros(a.Strategy.Needs().Memory) }
 
-// trainedNetwork returns the network that is trained by gradients and passed to strategies.
+// trainedNetwork returns the part of the network that is trained by gradient descent, or the whole
+// network if it has no such part. Strategies receive this network.
 func (a *Algorithm) trainedNetwork() *model.Network {
 	if a.Network == nil {
 		return nil

@@ -15,8 +15,8 @@ import (
 // architecture, or as a list of layers. Unlike a Spec, it does not include the input shape, which
 // is derived from the data.
 type Architecture struct {
-	// one of Architectures; trees for gradient-boosted trees (docs/reference/trees.md); or external
-	// for a model that your own trainer program trains (docs/how-to/trainer.md)
+	// one of Architectures; "trees" for gradient-boosted trees (docs/reference/trees.md); or
+	// "external" for a model that your own trainer program trains (docs/how-to/trainer.md)
 	Name string `json:"name,omitempty" yaml:"name"`
 	// widths of the hidden layers of mlp and wide-deep; an empty list means no hidden layers;
 	// default: [200, 200] for mlp, [64] for wide-deep
@@ -26,8 +26,8 @@ type Architecture struct {
 	// one of Losses; default: the loss of the named architecture
 	Loss string `json:"loss,omitempty" yaml:"loss"`
 
-	// for trees: maximum number of trees; each round adds one, and later rounds refit the leaves;
-	// default 1000
+	// for trees: maximum number of trees; each round adds one tree, and rounds after the maximum
+	// refit the leaves; default 1000
 	Trees int `json:"trees,omitempty" yaml:"trees"`
 	// for trees: depth of each tree, 1 to 8; default 6
 	Depth int `json:"depth,omitempty" yaml:"depth"`
@@ -43,8 +43,9 @@ type Architecture struct {
 	Model string `json:"model,omitempty" yaml:"model"`
 	// for external: name patterns, such as head.*, of tensors that each node trains only for itself
 	Personal []string `json:"personal,omitempty" yaml:"personal"`
-	// name patterns, such as features.*, of layers (for external: tensors) that are neither trained
-	// nor sent. With start, this list replaces the release's list, so [] unfreezes all layers
+	// name patterns, such as features.*, of the layers that are neither trained nor sent; for an
+	// external model, the patterns match tensors. If the job starts from a release, this list
+	// replaces the release's list, so [] unfreezes all layers
 	Frozen []string `json:"frozen,omitempty" yaml:"frozen"`
 
 	schema *schemas.Schema // input schema for wide-deep; set by Architecture.For
@@ -70,16 +71,15 @@ func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 	return "", 0
 }
 
-// DefaultArchitecture returns the architecture for a job whose file has the key "local" or
-// "strategy" but no "architecture". The choice depends on the schema:
+// DefaultArchitecture returns the architecture for a job file that sets "local" or "strategy" but
+// not "architecture". (A job file that sets none of the three gets the model described in
+// docs/reference/defaults.md.) The choice depends on the schema:
 //
 //   - "text" for a text column
 //   - "next-item" for a sequence column
 //   - "cnn" for small images
 //   - "strided" for an image column
 //   - otherwise a small multilayer perceptron
-//
-// A job with none of these three keys gets the model described in docs/reference/defaults.md.
 func DefaultArchitecture(s *schemas.Schema) Architecture {
 	if slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Image }) {
 		return Architecture{Name: catalogue.Strided}
@@ -117,9 +117,9 @@ func (a Architecture) CheckColumns(s *schemas.Schema) error {
 	return catalogue.CheckNamed(a.Name, s)
 }
 
-// Spec returns the network specification for the given input shape and number of outputs. For an
-// architecture that takes ids as input, the last arguments give the numbers of distinct ids, such
-// as the numbers of users and items. See [Named].
+// Spec returns the network specification for the given input shape and number of outputs. If the
+// architecture takes ids as input, `ids` gives the number of distinct ids of each kind, such as the
+// number of users and the number of items. See [Named].
 func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	spec := Spec{Input: input, Layers: a.Layers}
 	switch {
@@ -147,8 +147,8 @@ func (a Architecture) Spec(input []int, outputs int, ids ...int) (Spec, error) {
 	if losses.IsWindow(a.Loss) {
 		outputs = WindowOutputs
 	}
-	// An mlp with custom hidden layers is built directly. An unknown architecture name reaches the
-	// call of `Named` below, which rejects it.
+	// Build an "mlp" with custom hidden layers directly. Unknown architecture names are rejected
+	// below, by the function `Named`.
 	if a.Hidden != nil && a.Name == "mlp" {
 		spec.Layers, spec.Loss = nn.HiddenLayers(len(input) > 1, a.Hidden, outputs)
 	} else if a.Name == WideDeepName && (a.schema != nil || a.Hidden != nil) {

@@ -17,8 +17,8 @@ import (
 // checks it and returns a Network.
 type Spec nn.Spec
 
-// LayerSpec describes one layer. Kinds lists the fields that each kind of layer accepts; setting
-// any other field is an error.
+// LayerSpec describes one layer. Each kind of layer accepts only some of the fields, and setting
+// any other field is an error. The function [Kinds] lists the accepted fields.
 type LayerSpec = nn.LayerSpec
 
 // SpecError describes an error in an architecture and where it occurs.
@@ -34,11 +34,11 @@ func (s Spec) Compile() (*Network, error) {
 	return newNetwork(c), nil
 }
 
-// Half returns the architecture with the width of every layer except the last halved.
+// Half returns a narrower architecture, in which every layer except the last is half as wide.
 func (s Spec) Half() Spec { return Spec(catalogue.Half(nn.Spec(s))) }
 
-// Kinds lists the kinds of layers, each with the fields that it accepts in addition to name, kind
-// and from. An example entry is "dense (units, activation)".
+// Kinds lists the kinds of layers and the fields that each kind accepts. An example entry is "dense
+// (units, activation)". The entries omit the common fields "name", "kind" and "from".
 func Kinds() []string {
 	kinds := families.Kinds()
 	// Omit external models and trees, because users cannot write them in an architecture's list of

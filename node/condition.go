@@ -53,8 +53,9 @@ func (n *Node) mayReportDataMetrics() bool {
 }
 
 // mayReportRelease reports whether the node may currently send metrics for a release. Metrics are
-// forbidden for releases of masked, private or unknown jobs. The coordinators check this only for
-// the versions that the node listed in its poll, so the result is false for any other version.
+// forbidden for releases of masked, private or unknown jobs. The coordinators grant permission only
+// for the release versions that the node listed in its poll, so the result is false for any other
+// version.
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
 	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
@@ -68,9 +69,9 @@ func (n *Node) mayReportRelease(model string, version uint64) bool {
 func (n *Node) modelReports() []*choirv1.ModelReport {
 	p := n.permission.Load()
 	reports := n.releases.ModelReports(!p.isValid() || !p.metricsAllowed)
-	// Clear the VerifiedOnly flag if the node is merely waiting for permission to report metrics.
-	// Otherwise the coordinators would wrongly conclude that its rows are protected (see
-	// Trainer.ProtectsRows).
+	// The VerifiedOnly flag tells the coordinators that the node's rows are protected (see
+	// Trainer.ProtectsRows). Clear it if the rows are not protected and the node is merely waiting
+	// for permission to report metrics.
 	if !p.isValid() && !n.trainer.ProtectsRows() {
 		for _, m := range reports {
 			m.VerifiedOnly = false

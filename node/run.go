@@ -73,9 +73,9 @@ func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ er
 	if err := n.worker.Start(ctx); err != nil {
 		return nil, err
 	}
-	// Load the attempts that the node has already finished from its journal of sent updates. Polls
-	// must list these attempts, because a coordinator offers old rounds again while it replays its
-	// log.
+	// Read the journal of sent updates to find the attempts that the node has already finished.
+	// Each poll must list these attempts. Otherwise a coordinator that is replaying its log would
+	// offer them to the node again.
 	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
 	queries := n.outbox.Journal.Queries()
 	// next holds the result of a poll that was already made during the previous task, or nil.

@@ -82,9 +82,9 @@ func (c *collusion) add(
 		c.finish(err)
 	case c.computed[node] == nil:
 		c.record(node, u.Clone())
-	// The run was resumed, and this node's update was already loaded from disk. The attack was
-	// waiting for the quantisation step sizes, which this call has just supplied. Record the loaded
-	// update again, so that the attack runs if all updates are present.
+	// This node's update was loaded from disk when the run was resumed. The attack could not run
+	// then, because the quantisation step sizes were unknown. They are known now, so call c.record
+	// again, which runs the attack if all updates are present.
 	case waited:
 		c.record(node, c.computed[node])
 	}

@@ -9,9 +9,9 @@ import (
 	"choir.example/simulate/attack"
 )
 
-// FleetSettings describe how nodes behave: dropouts, stragglers, attacks, and the duration of
-// training and transfers on a virtual clock that starts at midnight. With the zero value, all nodes
-// finish all their work instantly.
+// FleetSettings describe how simulated nodes behave. They cover dropouts, stragglers, attacks, and
+// the duration of training and transfers. Time is measured on a virtual clock that starts at
+// midnight. With the zero value, all nodes finish all their work instantly.
 type FleetSettings struct {
 	// Fraction of a cohort that drops out of a round and never responds. With secure aggregation,
 	// each of these nodes drops out at one of the round's five steps, chosen at random.
@@ -62,8 +62,8 @@ type BandwidthSettings struct {
 	Down float64 `json:"down,omitempty" yaml:"down"`
 	// upload rate of a typical node, in bytes per second
 	Up float64 `json:"up,omitempty" yaml:"up"`
-	// Standard deviation of the logarithm of the bandwidth. The same factor applies to both
-	// directions.
+	// Standard deviation of the logarithm of the bandwidth. A node's upload and download rates are
+	// scaled by the same random factor.
 	Spread  float64 `json:"spread,omitempty" yaml:"spread"`
 	Latency float64 `json:"latency,omitempty" yaml:"latency"` // seconds, each way
 }

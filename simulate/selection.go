@@ -96,8 +96,8 @@ func (numpySelector) cohort(round int, _ uint64, there []string, n int) []string
 func (numpySelector) stragglers(
 	round int, _ uint64, cohort []string, share float64, epochs int,
 ) (slow []straggler) {
-	// Start again from the seed that was used to sample the cohort, as the FedProx and LEAF code
-	// does.
+	// Seed a new generator with the same seed that was used to sample the cohort. The published
+	// code of FedProx and LEAF does the same.
 	g := newNumPyRandomState(round - 1)
 	keeps := map[string]bool{}
 	for _, name := range g.choice(cohort, numNonStragglers(share, len(cohort))) {

@@ -14,8 +14,8 @@ import (
 type validationSet struct {
 	x, y []float32
 	rows []schemas.Row // used instead of x if features are computed one batch at a time
-	// For a recommender, this field lists the items that each example's customer already has. They
-	// are excluded from the recommendations; see task.LeaveOut.
+	// For a recommender, this field lists the items that each example's customer already has. These
+	// items are excluded from the recommendations; see task.LeaveOut.
 	has [][]int32
 }
 
@@ -53,10 +53,10 @@ func (t *trial) partitionedByOwner() bool {
 	return ok && cmp.Or(by.Name, t.data.Natural) == t.data.Natural
 }
 
-// nodesOf assigns each validation or test row to a node. For each row, it picks a random training
-// example with the same owner, and uses that example's node. If the partition is not by owner, it
-// picks an example with the same label instead. The rows assigned to a node therefore resemble its
-// training rows.
+// nodesOf assigns validation or test rows to nodes, so that each node gets rows that resemble its
+// training examples. Each row goes to the node that holds a randomly picked training example. If
+// the data is partitioned by owner, that example has the same owner as the row. Otherwise it has
+// the same label.
 func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	d := t.data
 	examples := d.Examples()
@@ -71,10 +71,10 @@ func (t *trial) nodesOf(labels []float32, owners []int32) []int {
 	return t.nodesByGroup(train, groups)
 }
 
-// nodesByGroup assigns validation or test rows to nodes. A group consists of the rows with the same
-// owner or label. Each row goes to the node that has a randomly chosen training example of the
-// row's group. `train` holds the group of each training example, and `groups` holds the group of
-// each row to assign.
+// nodesByGroup assigns validation or test rows to nodes. Rows with the same owner or label form a
+// group. For each row, it picks a random training example from the same group, and assigns the row
+// to the node that holds that example. `train` holds the group of each training example, and
+// `groups` holds the group of each row to assign.
 func (t *trial) nodesByGroup(train, groups []int32) []int {
 	holders, all := map[int32][]int{}, []int(nil)
 	for node, part := range t.parts {

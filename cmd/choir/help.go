@@ -11,8 +11,11 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// expandAliases rewrites alternative spellings of a command line. An empty command line and "help
-// ..." become --help, and --version becomes the version command.
+// expandAliases rewrites alternative spellings of a command line:
+//
+//   - An empty command line becomes "--help".
+//   - "help COMMAND" becomes "COMMAND --help".
+//   - "--version" becomes "version".
 func expandAliases(args []string) []string {
 	switch {
 	case len(args) == 0:

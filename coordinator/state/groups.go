@@ -25,10 +25,11 @@ type Masks struct {
 	Keys, Shares, Confirmations Digest  `json:",omitzero"`
 	Groups                      []Group `json:",omitempty"`
 
-	// Grouping identifies the round's fixed sets of nodes. It is a copy of Job.Grouping from when
-	// the round opened, or 0 if the round uses no fixed sets. `Whole` is true if each secure
-	// aggregation group is exactly one fixed set. Otherwise, Group.Sets lists the fixed sets within
-	// each group.
+	// Grouping identifies the round's fixed sets of nodes. It is the value that Job.Grouping had
+	// when the round opened, or 0 if the round uses no fixed sets.
+	//
+	// The `Whole` field is true if each secure aggregation group is exactly one fixed set. If it is
+	// false, Group.Sets lists the fixed sets within each group.
 	Grouping uint64 `json:",omitempty"`
 	Whole    bool   `json:",omitempty"`
 	// Blind is true if the round closed without any metrics for the model, because too few fixed
@@ -39,9 +40,11 @@ type Masks struct {
 	// statistics round. If such a round is void, the run fails instead of opening a new round.
 	// Otherwise, subtracting the two rounds' sums could expose a node that is in only one of them.
 	Repeats bool `json:",omitempty"`
-	// Void is true if the round was abandoned after nodes may have unmasked its sum. Its number
-	// must not be used again. Skipped marks one kind of void round: the federation was restored
-	// from a backup, and nodes had already unmasked a round with this number before the restore.
+	// Void is true if the round was abandoned after nodes may have unmasked its sum. The round's
+	// number must not be used again.
+	//
+	// The `Skipped` field is true if the round is void because the federation was restored from a
+	// backup. Before the restore, nodes had already unmasked a round with the same number.
 	Void, Skipped bool `json:",omitempty"`
 	// Wrapped is true if the round is void because a group's sum overflowed its modulus.
 	Wrapped bool `json:",omitempty"`
@@ -69,11 +72,11 @@ type Group struct {
 	// of honest nodes in the sum. Colluders is the number of members that may collude with
 	// malicious coordinators.
 	Threshold, HideAmong, Colluders uint32
-	// Sharers is the set of members that have shared their secrets, and Survivors the set of
-	// members whose update was accepted. Both are bitmasks in which bit i is Members[i].
+	// Sharers is the set of members that have distributed their secret shares. Survivors is the set
+	// of members whose update was accepted. Both are bitmasks in which bit i stands for Members[i].
 	Sharers, Survivors uint64
-	// Sets holds the fixed sets within the group, as bitmasks over Members. When the members have
-	// distributed their secret shares, any set with a member that failed to do so is removed.
+	// Sets holds the fixed sets within the group. Each is a bitmask in which bit i stands for
+	// Members[i]. A set is removed if one of its members fails to distribute its secret shares.
 	Sets []uint64 `json:",omitempty"`
 
 	// Heaviest is the member that can contribute the largest fraction of the sum, and SharePPM is
@@ -124,8 +127,8 @@ func (m *Masks) Place(node string) (group, member int, ok bool) {
 type Totals struct {
 	Groups, GroupsCounted       uint32
 	Members, Sharers, Survivors uint32
-	// These fields count the accepted updates in groups with the flag of the same name:
-	// Group.Viable, Group.Confirmed and Group.Counted.
+	// These fields count accepted updates. Each covers only the groups in which the corresponding
+	// flag is set: Group.Viable, Group.Confirmed or Group.Counted.
 	Viable, Confirmed, Counted uint32
 }
 

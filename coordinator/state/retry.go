@@ -10,24 +10,25 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A recurring job keeps retrying. If a run fails, or too few nodes evaluate it, the job waits and
-// tries again. The delay grows exponentially, up to every_ms. The job ends only in these cases:
+// A recurring job retries a run that failed or that too few nodes evaluated. The delay before each
+// retry grows exponentially, up to the job's interval between runs (`every_ms`). The job ends only
+// in these cases:
 //
 //   - its model is recalled;
 //   - an officer halts it;
-//   - its nodes have used up their budget_rounds;
-//   - continuing would repeat a masked sum and could expose a node (see Outlasts).
+//   - its nodes have reached their limit on rounds (`budget_rounds`);
+//   - continuing would repeat a masked sum and could expose a node (see Job.Outlasts).
 
 // Outcomes of a recurring job's run.
 const (
 	RunReleased = "released"
 	RunLost     = "lost" // the model was evaluated and was not good enough
-	// RunOvertaken means that the model was not released, regardless of its metrics. Either a
-	// person changed which release is served during the run, or the served release is awaiting a
-	// person's decision.
+	// RunOvertaken means that the run's model was not released, regardless of its metrics. Either a
+	// person switched to another release while the run was in progress, or the served release is
+	// awaiting a person's decision.
 	RunOvertaken = "overtaken"
-	// RunHeld means that the model was not released because too few nodes evaluated it, compared
-	// with the nodes that evaluated earlier releases.
+	// RunHeld means that the model was not released because too few of the nodes that evaluated
+	// earlier releases also evaluated this model.
 	RunHeld   = "held"
 	RunFailed = "failed"
 )
@@ -36,17 +37,17 @@ const (
 // 4.
 type Ending struct {
 	Outcome string `json:",omitempty"`
-	// Time is the time at which the run ended, according to the leader's clock. Owed is the time at
-	// which the next successful run is due. Both are in Unix milliseconds. A run that ends as
-	// RunHeld or RunFailed does not advance Owed, so Owed shows how long the job has been overdue.
+	// Time is when the run ended, according to the leader's clock. The `Owed` field is when the
+	// next successful run is due. Both are in Unix milliseconds. `Owed` stays the same if a run
+	// ends as RunHeld or RunFailed, so it shows since when the job has been overdue.
 	Time, Owed int64 `json:",omitempty"`
 
 	// Failed is the number of consecutive runs that ended as RunFailed. Held is the same count for
 	// RunHeld.
 	Failed, Held uint32 `json:",omitempty"`
-	// Interrupted is true if the job is idle because a run failed part of the way through. Resumes
-	// is true if the job will finish that run instead of starting a new one; only private jobs do
-	// so.
+	// Interrupted is true if the job is idle because a run failed part of the way through. The
+	// `Resumes` field is true if the job will finish that run instead of starting a new one. Only
+	// private jobs resume runs.
 	Interrupted, Resumes bool `json:",omitempty"`
 }
 
@@ -78,8 +79,8 @@ func (t *transition) finishRun(
 	j.retryAt(now+retryDelay(spec, j.Ending.Held), j.Runs.Due)
 }
 
-// retryAt schedules a job's retry for the later of the times `at` and `due`. If the unsuccessful
-// run was a trial, `due` is the time of the next regular run. Otherwise it is 0.
+// retryAt schedules a job's retry at the time `at`, but no earlier than `due`. After an
+// unsuccessful trial, `due` is the time of the next regular run. After any other run, `due` is 0.
 func (j *Job) retryAt(at, due int64) {
 	j.Wakes = max(at, due)
 	if due > j.Ending.Time {
@@ -108,9 +109,10 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		e.Outcome, e.Held, e.Interrupted = RunFailed, 0, true
 		t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionFail,
 			Spec: sha256.Sum256(j.Spec)})
-		// A private job's budget covers only one run per interval (every_ms). Within that interval,
-		// the job may resume the failed run but must not start a new one. With distributed noise
-		// (a.Shared), even resuming is not allowed, because every attempt spends budget.
+		// A private job's budget covers only one run per interval (`every_ms`). Within that
+		// interval, the job may resume the failed run but must not start a new one. A job with
+		// distributed noise (a.Shared) may not even resume, because each of its attempts spends
+		// budget.
 		if a := t.Ledger.Accounts[j.Name]; a != nil {
 			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.hasOnlyVoidRounds(spec)
 			if !e.Resumes {

@@ -241,9 +241,8 @@ type NodeTrace struct {
 	Releases []string       `json:"releases"` // releases trained on the node's data, oldest first
 	Recalled []string       `json:"recalled"` // the subset of Releases that was recalled
 	// PossibleReleases lists further releases that may have been trained on the node's data. Each
-	// descends from a model file that an operator supplied, and that file could be a copy of an
-	// earlier model. The two cannot be compared, because the log has no digest of the earlier
-	// model's weights.
+	// descends from a model file that an operator supplied. That file could be a copy of an earlier
+	// model. This cannot be checked, because the log has no digest of the earlier model's weights.
 	PossibleReleases []string `json:"doubtful,omitempty"`
 }
 

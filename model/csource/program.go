@@ -22,7 +22,7 @@ type program struct {
 	functions strings.Builder // exported C functions other than predict()
 	body      strings.Builder // body of predict
 	count     int             // number of tables and vectors declared so far
-	stack     int             // total size of predict's local arrays, in bytes
+	stack     int             // total bytes of local arrays in the C function predict()
 	overflow  bool            // true if any constant is not finite
 }
 

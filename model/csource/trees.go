@@ -14,8 +14,8 @@ import (
 // parent.
 type flatTrees struct {
 	rightOffsets []int // distance to the right child; 0 for a leaf
-	// For each split, inputs holds twice the index of the tested input, plus 1 if missing values go
-	// to the right child.
+	// `inputs` packs two values for each split. The lowest bit is 1 if missing values go to the
+	// right child. The other bits hold the index of the input that the split tests.
 	inputs []int
 	// conditions holds one number for each tree node. Its meaning depends on the kind of node:
 	//
@@ -25,8 +25,8 @@ type flatTrees struct {
 	//   - For a leaf, it is the leaf's row in the values field.
 	conditions []int
 	values     []float32
-	sets       []byte         // bit sets of the bins that go right
-	setOffsets map[string]int // position of each distinct bit set in the sets field
+	sets       []byte         // concatenated bit sets; a split's set marks the bins that go right
+	setOffsets map[string]int // maps each distinct bit set to its offset in the `sets` field
 }
 
 const firstSet = trees.MaxBins + 1
@@ -76,7 +76,8 @@ const walkBoosted = `for (long tree = 0; tree < %[1]d; tree++) {
   $add(%[9]s, %[10]s + %[5]s[at] * %[11]dL, %[11]d);
 }`
 
-// boosted emits trees trained by choir, whose inputs are bin numbers.
+// boosted emits the C code for boosted trees that choir trained. These trees take bin numbers as
+// input.
 func (p *program) boosted(m *model.Model, x vector) (vector, error) {
 	c, err := families.Compile(nn.Spec(m.Network.Spec()))
 	if err != nil {

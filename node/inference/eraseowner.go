@@ -10,9 +10,9 @@ import (
 	"choir.example/node/store"
 )
 
-// FindOwner searches the prediction cache for the row owner (customer) that o describes, and adds
-// the matching predictions to o. The caller must already have added the owner's rows from the
-// tables.
+// FindOwner searches the prediction cache for one customer's predictions. The argument `o`
+// identifies the customer and collects the results. It must already contain the customer's rows
+// from the tables.
 func (s *Server) FindOwner(o *store.Owned) { s.recent.search(o, s.deps.Now(), false) }
 
 // Forget calls `change`, a function that hides or destroys rows in the tables. It then reloads the
@@ -49,12 +49,14 @@ func (s *Server) Forget(erased *store.Owned, change func() error) error {
 // long.
 const searchBatchSize = 512
 
-// search finds the cached predictions of the customer that o describes, and adds them to o. If
-// `erase` is true, it also evicts those predictions and overwrites their inputs.
+// search finds one customer's cached predictions. The argument `o` identifies the customer and
+// collects the results. If `erase` is true, search also evicts those predictions and overwrites
+// their inputs.
 //
-// The node also reports how many cached rows belong to no customer. An evicted prediction may
-// contain such rows, and a drop in their number would reveal that the node had data about the
-// erased customer. These rows therefore stay in the count until the prediction would have expired.
+// search also counts the cached rows that belong to no customer, and the node reports that count.
+// An erased prediction may contain such rows. If the count dropped, it would reveal that the node
+// had data about the erased customer. The rows of an erased prediction are therefore still counted
+// until the prediction would have expired.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 	tests := map[modelRef]func(id func() string, at time.Time, row schemas.Row) bool{}
 	m.mu.Lock()
@@ -81,9 +83,9 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 		schema := k.model.Schema
 		k.refs = 0
 		if k.extended != nil {
-			// The inputs of this prediction were parsed twice: with the release's schema, and with
-			// the table's additional columns. Search the second version, because it holds owner ids
-			// that the first may lack.
+			// This prediction's inputs were parsed twice: first with the release's schema, and then
+			// with a schema that adds the table's other columns. Search the second copy, because it
+			// holds owner ids that the first may lack.
 			schema, values = k.extended, values[r.count*r.width:]
 		}
 		if tests[k] == nil {
@@ -118,9 +120,8 @@ func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
 	return lacks
 }
 
-// hasZonelessTime reports whether the inputs contain a time that is written as text without a time
-// zone. Call readRows first, because this function examines the values that readRows stores in the
-// scratch buffer (`space`).
+// hasZonelessTime reports whether the inputs contain a timestamp string that has no time zone. It
+// examines the values that readRows stores in the scratch buffer `space`, so call readRows first.
 func hasZonelessTime(schema *schemas.Schema, in inputs, space *scratch) bool {
 	for i := range schema.Columns {
 		c := &schema.Columns[i]

@@ -31,11 +31,11 @@ func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 // PrivateRows returns the rows that a differentially private job trains on, converted to the given
 // schema.
 //
-// The result must not depend on an unstable split. Without a key column, rows are assigned to
-// splits by the digest of their file, so adding one row could move every other row to another
-// split. PrivateRows therefore returns both the training and the validation rows of each import
+// Adding one row to a table must not change which other rows are returned. Without a key column,
+// however, a row's split depends on the digest of its file, so adding one row could move all the
+// others. PrivateRows therefore returns both the training and the validation rows of each import
 // that has training rows. If such an import also has test rows and was not split by a key column,
-// it returns ErrUnstableSplit.
+// PrivateRows returns ErrUnstableSplit.
 func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.table.PrivateRows(schema)
 }
@@ -44,9 +44,10 @@ func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 // see PrivateRows.
 func (s *Store) CheckStableSplit() error { return table.CheckStableSplit(s.table.State()) }
 
-// Holdings returns the items that each row owner already has, so that a recommender can exclude
-// them. It uses the rows of all splits, converted to the given schema. It returns nil unless that
-// schema is a recommender's. If the store's schema is unrelated to it, the result is empty.
+// Holdings returns the items that each customer already has, so that a recommender can exclude
+// them. It uses the rows of all splits, converted to the given schema. It returns nil if the given
+// schema is not for a recommender. It returns an empty result if the given schema is unrelated to
+// the store's schema.
 func (s *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
 	return s.NewestHoldings(schema, 0)
 }
@@ -74,9 +75,9 @@ func (s *Store) DeclaredSchema() *schemas.Schema { return s.table.DeclaredSchema
 // added to it; see data.ToShare. It returns nil if the store has no schema.
 func (s *Store) SchemaToShare() (*schemas.Schema, error) { return s.table.SchemaToShare() }
 
-// HashedRows counts the rows whose original text is missing because only its hashes were stored. It
-// looks at the columns that have since been set to keep the original text, and returns the names of
-// the affected ones. It skips damaged blocks.
+// HashedRows finds the text columns that used to store only hashes but now keep the original text.
+// It returns the number of rows that still have only hashes, and the names of those columns. It
+// skips damaged blocks.
 func (s *Store) HashedRows() (n int, columns []string) { return s.importer.HashedRows() }
 
 // Encodings returns the text encodings for which the table caches vectors.
@@ -90,13 +91,13 @@ func (s *Store) ChangeEncodings(
 	return s.table.ChangeEncodings(ctx, edit)
 }
 
-// Misfit returns the reason why a table's schema (own) is incompatible with the schema of a job or
-// model. It returns "" if the schemas are compatible.
+// Misfit returns the reason why a table's schema (`own`) is incompatible with the schema of a job
+// or model. It returns "" if the schemas are compatible.
 //
-// If the table's schema does not set Grow, it must cover the job's schema (see Schema.Covers). If
-// it sets Grow, imported rows extend its category lists and ranges. Misfit then ignores those lists
-// and ranges, and the column order, because the rows are converted for the job. In both cases no
-// row can affect the result, so the returned text reveals nothing derived from rows.
+// Normally the table's schema must cover the job's schema (see Schema.Covers). If the table's
+// schema sets `Grow`, however, imported rows extend its category lists and ranges. Misfit then
+// ignores category lists, ranges and column order, because the rows are converted for the job. In
+// either case, the result does not depend on the table's rows, so it reveals nothing about them.
 func Misfit(own, job *schemas.Schema) string { return table.Misfit(own, job) }
 
 // SchemaDifference describes the first difference between a node's schema (`own`) and the required

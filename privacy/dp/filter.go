@@ -1,19 +1,21 @@
 package dp
 
 // A Filter is a Rényi filter: it enforces one privacy limit over several jobs, by checking their
-// total cost at a single Rényi order. One Filter can check any number of accounts.
+// total cost at a single Rényi order. One Filter can check any number of accounts. It uses only
+// integer arithmetic.
 //
-// Price.Within accepts a cost that is within the budget at any one order. That check is sound only
-// for costs that were fixed in advance. If later jobs depend on earlier results, the order must be
-// chosen before any budget is spent (Feldman and Zrnic 2021, "Individual Privacy Accounting via a
-// Rényi Filter").
+// By contrast, Price.Within accepts a cost if there is any order at which it is within the budget.
+// That check is sound only for costs that were fixed in advance. If later jobs depend on earlier
+// results, the order must be chosen before any budget is spent (Feldman and Zrnic 2021, "Individual
+// Privacy Accounting via a Rényi Filter").
 //
-// By default, the filter uses the order at which the limit allows the most Gaussian mechanisms.
-// (Their divergence is proportional to the order.) The total cost of an account's first job may
-// exceed the limit at that order. The filter then uses the nearest order at which that cost is
-// within the limit, so that a job whose epsilon equals the limit can run to completion. This is
-// sound because the first job's cost is also known before any spending. A Filter uses only integer
-// arithmetic.
+// By default, the filter uses the order α that maximises limit(α)/α. That order allows the most
+// Gaussian mechanisms, because their divergence is proportional to α.
+//
+// An account's first job may exceed the limit at the default order. The filter then uses the
+// nearest order at which the job's total cost is within the limit. This lets a job whose epsilon
+// equals the limit run to completion. It is sound because the first job's cost is known before any
+// budget is spent.
 type Filter struct {
 	limit *Price
 	best  int // index of the default Rényi order: the α for which limit(α)/α is largest
@@ -34,10 +36,10 @@ func NewFilter(limit *Price) Filter {
 	return Filter{limit, best}
 }
 
-// order returns the index of the Rényi order at which an account's budget is checked. The argument
-// is the total privacy cost of the account's first job. Among the orders at which that cost is
-// within the limit, it picks the one nearest to the default order (f.best). If there is none, it
-// picks the default order.
+// order chooses the Rényi order at which an account's budget is checked, and returns its index.
+// `first` is the total privacy cost of the account's first job. The method picks the default order
+// (f.best) if that cost is within the limit there. Otherwise it picks the nearest order at which
+// the cost is within the limit. If there is no such order, it falls back to the default.
 func (f Filter) order(first *Price) int {
 	limit, best := f.limit, f.best
 	for distance := range Orders {

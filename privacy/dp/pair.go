@@ -2,12 +2,14 @@ package dp
 
 import "math"
 
-// A dominatingPair holds the distributions P and Q of one noised step's output on two data sets
-// that differ by one unit (a row or a user). Measured in standard deviations of the noise, the
-// output is N(0, 1) without the unit. With the unit, the mean is shifted to 1/Multiplier with
-// probability Rate. This pair is the worst case in any dimension (Zhu, Dong and Wang 2022, "Optimal
-// Accounting of Differential Privacy via Characteristic Function"). The privacy loss is log(P/Q) of
-// an output drawn from P.
+// A dominatingPair holds two distributions, P and Q. They describe the output of one noised step on
+// two data sets that differ by one privacy unit (a row or a user).
+//
+// The output is measured in standard deviations of the noise. Without the privacy unit, it is N(0,
+// 1). With the unit, its mean is 1/Event.Multiplier with probability Event.Rate, and 0 otherwise.
+// This pair is the worst case in any dimension (Zhu, Dong and Wang 2022, "Optimal Accounting of
+// Differential Privacy via Characteristic Function"). The privacy loss is log(P/Q) of an output
+// drawn from P.
 type dominatingPair struct {
 	Event
 	// adding is true if P is the output distribution without the extra row or user, and Q is the

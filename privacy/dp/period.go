@@ -48,7 +48,8 @@ func (w Window) bounds() (from, to Day) {
 // whereas Add and Max return a new one.
 //
 // To save memory, Counts stores only the days whose count differs from the previous day's. For
-// example, consider a daily job that reads the last n days. Its Counts stops growing after 2n days.
+// example, if a daily job reads the last n days, the size of its Counts stops growing after 2n
+// days.
 type Counts struct{ steps []step }
 
 // A step marks a day on which the count in a Counts changes. The count is n from that day until the

@@ -82,9 +82,9 @@ func (s *Sum) readData(r io.Reader, into *Sum) error {
 	return nil
 }
 
-// admit prepares s for having the masked sum o added to it. It returns an error if the two sums
-// share a member or belong to different Views. Otherwise it makes sure that s has a writable buffer
-// of the right size.
+// admit prepares s so that the masked sum o can be added to it. It returns an error if the two sums
+// share a member or were masked with different round parameters (View). Otherwise it makes sure
+// that s has a writable buffer of the right size.
 func (s *Sum) admit(o *Sum) error {
 	switch {
 	case s.members == 0:

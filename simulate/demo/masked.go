@@ -12,7 +12,7 @@ import (
 type Masks struct {
 	Groups    int    `json:"groups"`
 	Size      uint32 `json:"size"`      // size of the smallest group
-	Threshold uint32 `json:"threshold"` // nodes needed to unmask that group's sum
+	Threshold uint32 `json:"threshold"` // number of nodes needed to unmask the smallest group's sum
 }
 
 // String describes what the coordinators could see of the updates.
@@ -25,8 +25,8 @@ func (m *Masks) String() string {
 		sums, m.Threshold)
 }
 
-// enableMasks enables secure aggregation in the demo's job. If the demo kills the leader, it is set
-// to do so after the updates are collected and before their sum is unmasked.
+// enableMasks enables secure aggregation in the demo's job. If the demo is going to kill the
+// leader, enableMasks schedules the kill between collecting the updates and unmasking their sum.
 func (d *demo) enableMasks() error {
 	if d.kill != nil {
 		d.kill.At("confirm")

@@ -25,9 +25,9 @@ const (
 	DefaultSeenWindow     = state.DefaultSeen // default for SeenWindow
 )
 
-// SeenWindow returns how long after its last call a node still counts as recently seen for a job.
-// If the job sets no goal (target number of updates), a round opens only once a percentage of these
-// nodes is online.
+// SeenWindow returns how long a job treats a node as recently seen after the node's last call. This
+// matters if the job sets no goal (target number of updates). A round then opens only when a
+// percentage of the recently seen nodes is online.
 func SeenWindow(job *choirv1.JobSpec) time.Duration {
 	return cmp.Or(time.Duration(job.SeenMs)*time.Millisecond, DefaultSeenWindow)
 }
@@ -48,9 +48,9 @@ type selection struct {
 	preparing, ready int
 }
 
-// enough reports whether enough nodes are available to open a round. While more nodes are expected
-// to connect, it also requires that the available nodes reach the round's goal, or that the job's
-// wait time is over. `waited` is how long the round has waited for nodes so far.
+// enough reports whether enough nodes are available to open a round. It requires at least n.need
+// nodes. If more nodes are expected to connect, it also returns false until the round's goal can be
+// met or the job's wait time is over. `waited` is how long the round has waited for nodes so far.
 func (n *selection) enough(job *choirv1.JobSpec, waited time.Duration) bool {
 	full := job.Goal > 0 && len(n.free) >= int(job.Goal)
 	return len(n.free) >= n.need &&
@@ -200,16 +200,17 @@ func failedEarlier(j *state.Job, number uint64) map[string]bool {
 		if r.Number != number || r.Phase != state.PhaseAbandoned || r.Attempt <= j.Past {
 			break
 		}
-		// This attempt may have failed because it used keys that were prepared during the previous
-		// round. Do not treat its nodes as failed, so that they can retry with fresh keys.
+		// This attempt used secure aggregation keys that were prepared during the previous round,
+		// and those keys may have caused the failure. Do not treat its nodes as failed, so that
+		// they can retry with fresh keys.
 		if r.Adopted() {
 			break
 		}
 		whole := len(j.WholeIn(r.Kind, r.Number)) > 0
 		for _, name := range r.Cohort {
-			// A round that requires complete fixed sets is retried indefinitely, so its retries
-			// must be delayed. If its attempt failed after collecting the updates, treat all of the
-			// nodes as failed, which causes that delay.
+			// A round that requires complete fixed sets is retried indefinitely, so it needs a
+			// delay between attempts. Only failed nodes cause that delay. So if the attempt failed
+			// after collecting the updates, count all of its nodes as failed.
 			if _, counted := r.Accepted[name]; !counted || whole && r.CutAt > 0 {
 				tried[name] = true
 			}

@@ -57,9 +57,9 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
 	whole := job.DurationMs
 	if protocol.ExtendedAttempts.In(speaks) {
-		// An attempt can be extended up to LongestMs, but usually ends earlier. Nodes with an older
-		// protocol version would not notice that it had ended, so only newer nodes are told this
-		// longer limit.
+		// An attempt can be extended up to job.LongestMs, but usually ends earlier. Report that
+		// maximum only to nodes whose protocol supports extended attempts. Older nodes would not
+		// notice that the attempt had ended early.
 		whole = max(whole, job.LongestMs)
 	}
 	open := rs.Openings.Of(key)

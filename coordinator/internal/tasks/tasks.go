@@ -1,6 +1,8 @@
-// Package tasks runs a group of background goroutines that share one context and stop together.
-// Package coordinator owns the Group; package rounds and the blob store start goroutines in it with
-// Spawn. The package neither restarts goroutines nor collects their errors.
+// Package tasks runs a group of background goroutines that share one context and stop together. It
+// neither restarts goroutines nor collects their errors.
+//
+// The coordinator owns the Group. The `rounds` package and the blob store start goroutines in it
+// with Spawn.
 package tasks
 
 import (

@@ -8,12 +8,12 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// Terms is a converter of rows from one schema to another. It matches columns, categories and
-// listed ids by name, so their order does not matter. It is safe for concurrent use.
+// Terms converts rows from one schema to another. It matches columns, categories and listed ids by
+// name, so their order does not matter. It is safe for concurrent use.
 //
-// Conversion is more lenient if the source schema learns its ranges and categories from imported
-// data (Schema.Grow). Numbers are then clamped to the target's range, as in a prediction, and
-// categories are matched regardless of case and whitespace.
+// A source schema may learn its ranges and categories from imported data (Schema.Grow). In that
+// case, numbers outside the target's range are clamped, as in a prediction. Categories are then
+// matched regardless of case and whitespace.
 type Terms struct {
 	from, to           *Schema
 	fromPlaces, places []int
@@ -55,9 +55,9 @@ func NewTerms(from, to *Schema) *Terms {
 	return t
 }
 
-// Confining returns a conversion that restricts rows to the categories and ranges of schema s. Use
-// it for a table that was created with s, because imports may have added categories to the table or
-// widened its ranges.
+// Confining returns a conversion that restricts rows to the categories and ranges of schema s. It
+// is meant for the rows of a table that was created with s. Later imports may have given that table
+// more categories or wider ranges than s has.
 func Confining(s *Schema) *Terms {
 	growing := *s
 	growing.Grow = true
@@ -76,7 +76,7 @@ func (c *Column) Alike(other *Column) bool {
 	meaning := func(c Column) Column {
 		c = essence(c)
 		c.Required, c.LongTail, c.Key, c.Open, c.Length = false, false, false, false, 0
-		// Ignore differences in range, except for hashed ids, because the hash values depend on the
+		// Ignore the column's range, unless it holds hashed ids. Their hash values depend on the
 		// range.
 		if !c.Hashed {
 			c.Min, c.Max = 0, 0
@@ -103,10 +103,12 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 // respell matches a table's categories (`words`) to the categories of column c, ignoring case and
 // whitespace. If words[i] has a match, respell sets values[i] to the index of that match in c.
 //
-// If c lists several spellings of a category, respell picks the first, even if a later one matches
-// exactly. The result then does not depend on which spelling the table happened to import first.
-// However, a user may have configured several spellings in the table too. In that case, exact
-// matches are kept.
+// Column c may list several spellings of a category. The method then picks the first, even if a
+// later one matches exactly. This makes the result independent of which spelling the table happened
+// to import first.
+//
+// There is one exception. If the table also lists several spellings of the category, exact matches
+// are kept.
 func (c *Column) respell(words []string, values []float64) {
 	first, variants := map[string]float64{}, map[string]int{}
 	for i, word := range slices.Backward(c.Categories) {
@@ -229,8 +231,8 @@ func (t *Terms) Put(row Row) bool {
 // `into`, which must be zeroed. `values` is nil if the source schema has no matching column.
 func (t *Terms) convert(i int, values, into []float64) {
 	switch c := &t.to.Columns[i]; {
-	// A text column gets here only if the source schema lacks it. The output is already zeroed,
-	// which means a missing text.
+	// This case is reached only if the source schema lacks the text column. There is nothing to
+	// write, because the output is already zeroed, and zeros represent a missing text.
 	case c.Kind == Text:
 	case c.Kind == Sequence:
 		free := len(into)
@@ -253,9 +255,9 @@ func (t *Terms) convert(i int, values, into []float64) {
 	}
 }
 
-// word translates the number of a category or listed id (x) from the source schema to target column
-// i. `first` is the number at which the source's numbering starts: 0 for categories and 1 for ids.
-// If the column has no categories or listed ids, x is returned unchanged.
+// word translates x, the number of a category or listed id in the source schema, to its number in
+// target column i. `first` is the lowest number in the source schema: 0 for categories and 1 for
+// ids. If the column has no categories or listed ids, x is returned unchanged.
 func (t *Terms) word(i int, x, first float64) float64 {
 	switch words := t.words[i]; {
 	case words == nil:

@@ -10,22 +10,26 @@ import (
 	"unicode/utf8"
 )
 
-// Tokeniser converts text to n-gram ids with the hashing trick: every n-gram is hashed to one of
-// Buckets ids (Weinberger et al. 2009). Nodes therefore need no shared vocabulary, and rows contain
-// numbers instead of words. This does not hide the words from somebody who guesses and hashes them.
-// The same text gives the same ids on every machine, except for characters that Unicode has not yet
-// assigned.
+// Tokeniser converts text to n-gram ids with the hashing trick (Weinberger et al. 2009). Each
+// n-gram is hashed to an id from 1 to `Buckets`. Nodes therefore need no shared vocabulary, and
+// rows contain numbers instead of words. This does not hide the words from somebody who guesses and
+// hashes them. The same text gives the same ids on every machine, except for characters that
+// Unicode has not yet assigned.
 //
 // Words are lower-cased rune by rune with unicode.ToLower, without other normalisation. A word is a
 // run of letters, marks and numbers. An apostrophe between two such runes is part of the word, and
 // ’ is converted to '. Symbols such as £ or +, the sign %, and each rune of Han, Hiragana and
 // Katakana are words of their own. All other runes separate words.
 //
-// The n-grams are generated in the following order, and those that exceed the available length are
-// dropped: all words, all pairs of adjacent words, all triples, and then the character n-grams of
-// each word. These are taken from the string <word>, have 3 to Characters characters, shortest
-// first, and exclude <word> itself (Bojanowski et al. 2017, §3.2). The words of an n-gram are
-// joined by a space.
+// The n-grams are generated in this order, until the output is full:
+//
+//   - all words;
+//   - all pairs of adjacent words, and then all triples, with the words joined by a space;
+//   - the character n-grams of each word, shortest first.
+//
+// Character n-grams are taken from the word enclosed in "<" and ">" (Bojanowski et al. 2017, §3.2).
+// Their length ranges from 3 to the value of the `Characters` field. The whole enclosed word is
+// excluded.
 //
 // The id of an n-gram is 1 + ⌊h · Buckets / 2^64⌋, and id 0 is padding. Here h is the 64-bit FNV-1a
 // hash of the seed (8 bytes, little-endian), one byte ('w' for words or 'c' for characters) and the
@@ -60,8 +64,8 @@ func (t Tokeniser) Validate() error {
 	return nil
 }
 
-// IDs writes up to len(into) n-gram ids of the text to into and pads the rest with zeros. It
-// returns the number of ids written.
+// IDs fills the slice `into` with the text's n-gram ids. It drops the ids that do not fit, and pads
+// unused elements with zeros. It returns the number of ids written.
 func (t Tokeniser) IDs(text string, into []float32) int {
 	n := 0
 	for id := range t.ids(text) {
@@ -211,8 +215,8 @@ func (c *Column) validateText() error {
 }
 
 // hash converts a text to n-gram ids. A text without words counts as missing, which is an error if
-// the column is required. At prediction time, that error only causes a warning, like an unknown
-// category.
+// the column is required. At prediction time, that error is reduced to a warning, as it is for an
+// unknown category.
 func (c *Column) hash(text string, into []float64) error {
 	if !utf8.ValidString(text) {
 		return errors.New("the text is not valid UTF-8")
@@ -225,8 +229,8 @@ func (c *Column) hash(text string, into []float64) error {
 		into[n] = float64(id)
 		n++
 	}
-	// A text such as "???" is not empty but has no words. Return the kind of error that a
-	// prediction can tolerate.
+	// A text such as "???" is not empty but has no words. Return an unseenError, which causes only
+	// a warning at prediction time.
 	if n == 0 && c.Required && strings.TrimSpace(text) != "" {
 		return &unseenError{why: "the value " + Quoted(text) + " contains no words",
 			instead: []float64{}}

@@ -12,8 +12,8 @@ type Notes map[string]Note
 // rows. It contains no row values.
 type Note struct {
 	Units string `json:"units,omitempty"` // space-separated units
-	// Digits records whether the column's ids of more than 15 digits were intact (digitsKept), or
-	// looked rounded and were accepted by the node owner (digitsZero).
+	// Digits describes the column's ids that have more than 15 digits. It is digitsKept if those
+	// ids were intact. It is digitsZero if they looked rounded but the node owner accepted them.
 	Digits string `json:"digits,omitempty"`
 	Jumped bool   `json:"jumped,omitempty"` // a jump in scale was detected
 	// the node owner confirmed that the new scale is correct
@@ -28,17 +28,17 @@ type Note struct {
 	// Former is the unit that was in use before a confirmed change of unit. It is kept until a
 	// later file shows whether the change was permanent.
 	Former string `json:"former,omitempty"`
-	// Since is the Unix time at which the last batch with a confirmed jump in scale arrived. It is
-	// set only for an import that accumulates batches of rows.
+	// Since is set only for an import that consists of many batches of rows. It is the Unix time at
+	// which the last batch with a confirmed jump in scale arrived.
 	Since int64 `json:"since,omitempty"`
 }
 
-// With returns the notes n merged with `later`, the notes of a later batch of the same import. It
-// modifies neither input.
+// With merges the notes n with `later`, the notes of a later batch of the same import. It returns
+// the result and modifies neither input.
 //
 // If the node owner confirmed a jump in scale in the later batch, the result records that batch's
-// arrival time in Note.Since. Note.Jumped is left unchanged, because that flag applies to all rows
-// of the import.
+// arrival time in Note.Since. Note.Jumped is not set, because it would mark the whole import and
+// not just that batch.
 func (n Notes) With(later Notes, arrived int64) Notes {
 	all := Notes{}
 	for name, note := range n {
@@ -67,8 +67,8 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 // To build it, go through the imports from newest to oldest. For each import, call StartImport, and
 // then pass each value to the Number method.
 type History struct {
-	// Bound is the largest absolute value in the range that the schema declares for the column. It
-	// is 0 unless imports can widen that range.
+	// Bound is the largest absolute value in the column's declared range. It is set only if the
+	// schema lets imports widen that range, and is 0 otherwise.
 	Bound float64
 
 	units, former, digits string
@@ -87,11 +87,12 @@ type History struct {
 	// jump are then ignored.
 	settled bool
 
-	// An import can consist of many batches of rows. If one batch had a confirmed jump in scale,
-	// this histogram holds the values from that batch and from the import's later batches.
+	// The `batches` histogram is for imports that consist of many batches of rows. If the node
+	// owner confirmed a jump in scale in one batch, it holds the values of that batch and of the
+	// import's later batches.
 	batches histogram
-	// from is the arrival time of the last batch that had a confirmed jump in scale. It refers to
-	// the current import, and is 0 if that import has no such batch.
+	// `from` is the arrival time of the current import's last batch with a confirmed jump in scale.
+	// It is 0 if the import has no such batch.
 	from int64
 
 	// These fields count the rows in which the column is neither 0 nor missing. `fill` covers all

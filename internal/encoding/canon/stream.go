@@ -18,11 +18,12 @@ type stream struct {
 	retainable int    // remaining number of bytes that Bytes, String and Fixed may copy
 }
 
-// NewStream returns a Reader that reads at most size bytes from a stream. An error from the stream
-// becomes the Reader's error. A *bytes.Buffer is read in place.
+// NewStream returns a Reader that reads at most `size` bytes from a stream. An error from the
+// stream becomes the Reader's error. A *bytes.Buffer is read in place.
 //
-// Bytes, String and Fixed return copies, and the keep argument limits the total size of those
-// copies in bytes. Use Next for bulk data, which does not count towards the limit.
+// The Reader's methods Bytes, String and Fixed return copies of the data. The `keep` argument
+// limits the total size of those copies, in bytes. Read bulk data with the Next method, whose
+// results do not count towards the limit.
 func NewStream(from io.Reader, size int64, keep int) *Reader {
 	r := &Reader{stream: stream{source: from, retainable: keep}}
 	if size < 0 || size > math.MaxInt32 {

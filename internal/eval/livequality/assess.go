@@ -46,9 +46,9 @@ const (
 	liveDays   = 3
 )
 
-// Assess combines the nodes' daily values of the given live metric, and detects drops in model
-// quality. If hasValue is true, `metric` includes the value that was measured at release. Assess
-// then also compares the live values with that value.
+// Assess combines the nodes' daily values of a live metric, and detects drops in model quality. If
+// hasValue is true, `metric` also holds the validation metric that was measured at release, and
+// Assess compares the live values with it.
 func Assess(
 	metric *choirv1.Figure, hasValue bool, today uint32, nodes []NodeReport,
 ) (a Assessment) {
@@ -223,9 +223,9 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 		t := newSpanTest(metric.Key, recent, i)
 		if c, found := t.testFleet(); found {
 			now := valueOf(metric.Key, c.baseline+c.last)
-			// If the current live metric is worse than the value that the test found, quote the
-			// live metric in the alert. The alert is displayed next to that metric, so users then
-			// see the same number in both places.
+			// The alert is displayed next to the current live metric. If that metric is worse than
+			// the value that testFleet found, quote it in the alert, so that users see the same
+			// number in both places.
 			if badness(metric.Key, live) > c.baseline+c.last {
 				now = live
 			}

@@ -76,14 +76,14 @@ func (t *totals) exponent() int32 {
 	for i := range t.gains {
 		bits = max(bits, t.gains[i].squares.BitLen())
 	}
-	// With an exponent of 0, the largest sum of squares would be `excess` bits longer than the
-	// limit (squareBits). Each increase of the exponent by 1 shortens it by two bits.
+	// `excess` is the number of bits by which the largest sum of squares would exceed squareBits if
+	// the exponent were 0. Adding 1 to the exponent makes that sum two bits shorter.
 	excess := bits - (2*fractionBits - eval.GridBits) - squareBits
 	return int32(max((excess+1)>>1, minExponent))
 }
 
-// toMoments converts e to Moments in units of 2^exponent. It rounds the sum towards 0 and the
-// squares up, so that the variance cannot become negative.
+// toMoments converts e to an eval.Moments in units of 2^exponent. It rounds the sum towards 0, and
+// it rounds up the sum of squares, so that the variance cannot become negative.
 func (e *bigMoments) toMoments(exponent int32) eval.Moments {
 	one := big.NewInt(1)
 	unit := new(big.Int).Lsh(one, uint(fractionBits-eval.GridBits+exponent))

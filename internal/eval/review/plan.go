@@ -2,12 +2,12 @@ package review
 
 import choirv1 "choir.example/proto/choir/v1"
 
-// Window selects a node's newest rows. Of the rows that the node had at time `At`, it selects the
-// most recent fraction (`Newest`). It also selects all rows that arrived after that time, so the
-// window grows with the table. The zero value selects all rows.
+// Window selects a node's newest rows. At time `At`, it contains the most recent fraction of the
+// node's rows, and the field `Newest` gives that fraction. All rows that arrive later are included
+// too, so the window grows with the table. The zero value selects all rows.
 type Window struct {
 	At     int64  // in Unix milliseconds
-	Newest uint32 // fraction to select of the rows that existed at time `At`, in millionths
+	Newest uint32 // the window's size at time `At`, in millionths of the node's rows
 }
 
 // WindowOf converts a protobuf message, which may be nil, to a Window.
@@ -25,8 +25,8 @@ func (w Window) Message() *choirv1.RowWindow {
 // served model on all rows.
 type Plan struct {
 	Train Window `json:",omitzero"`
-	// The `Judge` window selects the validation rows that are used for early stopping and for
-	// deciding whether to release the model.
+	// Judge selects the validation rows that are used for early stopping and for deciding whether
+	// to release the model.
 	Judge Window `json:",omitzero"`
 	// Anew is true if the run trains from scratch. It then starts with a round that recomputes the
 	// column statistics.

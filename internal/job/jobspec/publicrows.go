@@ -17,8 +17,8 @@ func MaxPublicRows(s *schemas.Schema) int {
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.KeepsText() }):
 	case s.ImageInput() == "":
 		return math.MaxInt
-	// The schema has one numeric column per pixel instead of an image column. The limit is higher
-	// here, so that a file that lists the pixels as numbers never reaches it.
+	// The schema has one numeric column per pixel instead of an image column. Allow more rows than
+	// for an image column, so that a file that lists the pixels as numbers never reaches the limit.
 	case from == to:
 		return 1 << 29 / s.Values()
 	}

@@ -1,6 +1,7 @@
 // Package timing formats the duration and network traffic of jobs and rounds for the commands and
-// the console. [Lines] summarises a job. [Usage] and [Round] are also the JSON output; a nil
-// pointer to either means that the measurements are unknown, and its methods return empty strings.
+// the console. The function [Lines] summarises a job. The types [Usage] and [Round] also define the
+// JSON output. A nil *Usage or *Round means that the measurements are unknown, and its methods
+// return empty strings.
 package timing
 
 import (

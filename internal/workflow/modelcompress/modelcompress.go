@@ -26,11 +26,12 @@ type Config struct {
 	Recorded *Recorded
 	Name     string // identifies the teacher in errors, such as the path of its file
 
-	// Validation holds the labelled rows on which the variants of Model are evaluated. If Recorded
-	// is set, Validation is optional and is used only to report the students' metrics.
+	// Validation holds the labelled rows on which the teacher's variants are evaluated. If the
+	// teacher is given as recorded predictions (the `Recorded` field), these rows are optional and
+	// are used only to report the students' metrics.
 	Validation []schemas.Row
-	// Public holds the student's training rows. Missing labels are NaN and may be overwritten. If
-	// Model is set, Public is optional; see SplitValidation.
+	// Public holds the student's training rows. Missing labels are NaN and may be overwritten.
+	// These rows are optional if the `Model` field is set; see SplitValidation.
 	Public []schemas.Row
 
 	Prune   setting.Percent // percentage of weights to prune; 0 skips pruned-int8
@@ -40,7 +41,7 @@ type Config struct {
 // Student configures distillation. The zero value gives the default student for the schema.
 type Student struct {
 	Architecture model.Architecture
-	Epochs       uint32 // 0 for the default
+	Epochs       uint32 // number of training epochs; 0 selects the default
 	// FromValidation applies only if Config.Public is empty. If it is true, the student trains on
 	// half of the validation rows, even if synthetic training rows could be generated instead.
 	FromValidation bool
@@ -51,13 +52,13 @@ type Student struct {
 // Recorded holds a teacher's predictions for each row of Config.Public.
 type Recorded struct {
 	Schema   *schemas.Schema
-	Outputs  *matrixfile.Matrix   // for classification and regression
+	Outputs  *matrixfile.Matrix   // the predictions of a classification or regression model
 	Rankings []matrixfile.Ranking // for a recommender
 	Scores   ScoreKind
 }
 
-// ScoreKind specifies whether recorded class or item scores are logits or probabilities. The empty
-// value means that the kind is detected from the scores.
+// ScoreKind specifies whether a teacher's recorded scores are logits or probabilities. If it is
+// empty, the kind is detected from the scores.
 type ScoreKind string
 
 // The kinds of scores.

@@ -9,8 +9,9 @@ import (
 	"choir.example/model/internal/onnxfile"
 )
 
-// treeAttributes lists the attributes common to all ONNX tree operators. listedAttributes also
-// includes those of the older operators TreeEnsembleClassifier and TreeEnsembleRegressor.
+// treeAttributes lists the attributes common to all ONNX tree operators. listedAttributes extends
+// that list with the attributes of the older operators TreeEnsembleClassifier and
+// TreeEnsembleRegressor.
 const (
 	treeAttributes = "post_transform nodes_featureids nodes_modes nodes_hitrates nodes_truenodeids " +
 		"nodes_falsenodeids nodes_missing_value_tracks_true "

@@ -22,8 +22,8 @@ import (
 type Input struct {
 	Shape   []int    // the network's input shape: [features] or [height, width, channels]
 	Columns []Column // nil if the features have no named columns
-	// Numbers is true for a regression model. The importer then keeps a final sigmoid, which it
-	// would remove from a classifier.
+	// Numbers is true for a regression model. The importer keeps the final sigmoid of a regression
+	// model, but removes that of a classifier.
 	Numbers bool
 }
 
@@ -59,9 +59,9 @@ type Result struct {
 	// outputBounds is a range that contains all of the model's outputs. It is set only for neural
 	// networks.
 	outputBounds *interval
-	// codes has an entry for each layer that converts category indices to the numbers that the
-	// graph expects. The key is the layer's name. The value holds the mean and standard deviation
-	// of those numbers in each column.
+	// Some graphs expect each category as a particular number, so the importer adds layers that
+	// convert category indices to those numbers. `codes` maps the name of each such layer to the
+	// mean and standard deviation of its numbers in each column.
 	codes map[string][]schemas.Spread
 }
 
@@ -78,12 +78,14 @@ type builder struct {
 	// exporter bug that gives two convolutions the same bias.
 	folded map[string]bool
 	batch  int64 // the graph's batch size, or dynamicBatch
-	// These two budgets limit the memory and time that an import may use. They hold how many more
-	// constant elements, and how many more element indices (value.indices), the import may compute.
+	// These two budgets limit the memory and time that an import may use. constantBudget is the
+	// number of constant tensor elements that the import may still compute. indexBudget is the same
+	// for element indices (value.indices).
 	constantBudget, indexBudget int
 }
 
-// Limits on memory and time. MobileNet v2 at 224 × 224 pixels uses a tenth of maxIndices.
+// These constants limit the memory and time that an import may use. For comparison, importing
+// MobileNet v2 at 224 × 224 pixels needs a tenth of maxIndices.
 const (
 	maxIndices = 1 << 27
 	// These limit the number of tensor elements that an import may compute from constants. The

@@ -123,8 +123,8 @@ func (c *clipper) step(sum, x, y []float32, p *Private) error {
 	return nil
 }
 
-// sumDrawn gets one step's sample of examples from Private.Draw, and writes the sum of their
-// clipped gradients to its first argument.
+// sumDrawn calls Private.Draw to sample the examples for one DP-SGD step. It stores the total of
+// their clipped gradients in `sum`.
 func (c *clipper) sumDrawn(sum []float32, p *Private) error {
 	c.reset(sum)
 	clear(c.total)
@@ -313,8 +313,9 @@ func (c *clipper) addMaterialised(sum []float32, squares float64, ok bool) (fact
 	return factor
 }
 
-// materialisedSquaredNorm returns its argument plus the squared norm of the gradient in c.unitGrad.
-// It also stores in c.writtenRanges the ranges of c.unitGrad that may be non-zero.
+// materialisedSquaredNorm computes the squared norm of the gradient in c.unitGrad, adds it to
+// `squares`, and returns the total. It also records in c.writtenRanges which ranges of that
+// gradient may be non-zero.
 func (c *clipper) materialisedSquaredNorm(squares float64) float64 {
 	c.writtenRanges = c.writtenRanges[:0]
 	for _, l := range c.trained {

@@ -41,7 +41,7 @@ const (
 	Bool   Type = 9
 )
 
-// tensor encodes a TensorProto. raw holds the elements in little-endian order.
+// tensor encodes a TensorProto. `raw` holds the elements in little-endian order.
 func tensor(name string, kind Type, shape []int, raw []byte) message {
 	m := make(message, 0, len(raw)+len(name)+64)
 	for _, d := range shape {

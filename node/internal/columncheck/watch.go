@@ -1,10 +1,11 @@
 // Package columncheck checks a node's columns against a job's schema and statistics. It counts the
-// rows and values that the schema excludes and the values outside the range of the statistics. It
-// also detects numeric columns that use a different unit from the rest of the federation.
+// rows and values that the schema excludes. It counts the values that lie outside the ranges in the
+// statistics. It also detects numeric columns that use a different unit from the rest of the
+// federation.
 //
-// CountExcluded and RangeCounter produce the counts that a review aggregates across nodes. A Watch
-// maintains findings about the node's own rows for the node owner. This package never changes the
-// data that a job trains on.
+// CountExcluded and RangeCounter produce counts that a recurring job's review sums across nodes. A
+// Watch keeps the results of the checks up to date for the node owner. This package never changes
+// the data that a job trains on.
 package columncheck
 
 import (
@@ -56,8 +57,9 @@ type Watch struct {
 
 	mu   sync.Mutex // guards the fields below, and each job's findings
 	jobs []*trackedJob
-	// sent is a map of this node's contribution to each job's column statistics. When the
-	// federation's statistics arrive, this contribution is subtracted from them and then discarded.
+	// `sent` maps each job to this node's contribution to the job's column statistics. When the
+	// federation's statistics arrive, the contribution is subtracted from them, and the map entry
+	// is deleted.
 	sent map[string][]int64
 }
 
@@ -95,8 +97,8 @@ const (
 	maxJobs       = 64
 	maxReported   = 16
 	checkInterval = 5 * time.Second
-	// idlePerScan limits the time spent on rescanning a table that changes continuously. After a
-	// slow scan, the Watch waits about this many times as long as the scan took.
+	// idlePerScan is the ratio of idle time to scan time after a slow scan. It limits the time
+	// spent on rescanning a table that changes continuously.
 	idlePerScan = 100
 	// smallTableValues is the maximum number of values in a table that is scanned immediately,
 	// while a round or a status request waits. Larger tables are scanned in the background.
@@ -106,8 +108,9 @@ const (
 	retentionAfterEnd = 7 * 24 * time.Hour
 )
 
-// Open returns a Watch and loads the tracked jobs from dir. rowsProtected reports whether the
-// node's rows are privacy-protected, in which case findings are not reported to the coordinators.
+// Open returns a Watch and loads the tracked jobs from `dir`. The rowsProtected callback reports
+// whether the node's rows are privacy-protected. If they are, the Watch's findings are not reported
+// to the coordinators.
 func Open(
 	dir string, box *seal.Box, tables *store.Tables, rowsProtected func() bool, log *slog.Logger,
 ) *Watch {
@@ -181,10 +184,12 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
 	case at >= 0 && w.jobs[at].Job == j.Job:
 		j.Digest = w.jobs[at].Digest
 		w.jobs = slices.Delete(w.jobs, at, at+1)
-	case at >= 0: // The job reuses the statistics of another job, so copy that job's typical ranges.
+	// This job reuses another job's statistics. Copy that job's ranges of typical values.
+	case at >= 0:
 		j.Usual = w.jobs[at].Usual
 	case stats != nil:
-		// The node's own statistics (`own`) are nil if it did not contribute to the federation's.
+		// `own` holds this node's column statistics. It is nil if the node did not contribute to
+		// the federation's statistics.
 		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job])
 		j.Usual = updateBounds(j.Usual, stats, own, job.Private)
 		delete(w.sent, j.Job)

@@ -27,9 +27,9 @@ func encodedColumns(schema *schemas.Schema) (all []encodedColumn) {
 	return all
 }
 
-// withVectors replaces the texts in a row with their embedding vectors. It is a separate step so
-// that rows that do not become examples need no lookup. Call it only from the callback of s.read.
-// If it fails, s.read returns the error.
+// withVectors replaces the texts in a row with their embedding vectors. It is separate from reading
+// the row, so that skipped rows need no vector lookup. Call it only from the callback of s.read. If
+// withVectors fails, s.read returns the error.
 func (s *rows) withVectors(row schemas.Row) schemas.Row {
 	for i := 0; i < len(s.encoded) && s.encodeErr == nil && !s.asTexts; i++ {
 		s.encodeErr = s.putVector(&s.encoded[i], row)
@@ -70,8 +70,8 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	if s.watched != nil {
 		ctx = s.watched()
 	}
-	// Ask the table to cache these vectors. If that fails, they are still computed below, but are
-	// not cached.
+	// Ask the table to cache the embedding vectors for this schema. An error can be ignored,
+	// because the vectors are computed below even if they cannot be cached.
 	_, _ = embedding.Want(ctx, s.table, s.schema)
 	block, err := s.pool.Backlog.Encode(ctx, s.snapshot, s.block, &s.batch, e)
 	if errors.Is(err, embedding.ErrNotSaved) {
@@ -87,9 +87,9 @@ func (r *Reader) HasLargeBacklog(schema *schemas.Schema) bool {
 		embedding.Remaining(r.table, schema) > embedding.SmallBacklog
 }
 
-// Owners counts the distinct row owners among the training rows that a round uses. The count is
-// capped at maxRows. Each row without an owner counts as a separate owner. Owners uses the table's
-// owner column, which the job's schema may not include.
+// Owners counts the distinct customers (row owners) among the training rows that a round uses, up
+// to maxRows. A row without an owner counts as a separate customer. The method reads the table's
+// owner column, even if the job's schema omits that column.
 func (r *Reader) Owners(maxRows int) (int, error) {
 	s, err := r.used(store.Train)
 	if err != nil {

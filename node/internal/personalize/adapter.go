@@ -57,8 +57,8 @@ type Adapter struct {
 	entries atomic.Pointer[map[string]*entry]
 	wake    chan struct{}
 
-	// mu is held while entries is replaced or a personal model's file is changed. It also guards
-	// the fields below.
+	// mu must be held to replace the `entries` map or to change a personal model's file. It also
+	// guards the fields below.
 	mu        sync.Mutex
 	suspended int
 	abort     context.CancelCauseFunc // cancels the training in progress, if any

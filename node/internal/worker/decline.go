@@ -33,8 +33,9 @@ func (w *Worker) Decline(ctx context.Context, t training.Task, why error) {
 		w.rememberUnfit(t)
 	} else if errors.Is(why, model.ErrDiverged) && !t.Spec.IsPrivate() &&
 		!t.Spec.Declared.Masks.On {
-		// The job is neither private nor masked, so it is safe to report that training diverged.
-		// The update itself would have revealed more about the rows.
+		// It is safe to report that training diverged, because the job is neither private nor
+		// masked. In such a job, an ordinary update reveals more about the rows than this report
+		// does.
 		setReason(d, reasons.New(reasons.TrainingDiverged))
 	}
 	w.describeTrainerFailure(d, t.Spec, why)

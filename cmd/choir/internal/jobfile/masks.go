@@ -25,8 +25,8 @@ func (s *Submission) MasksNote() string {
 	return ""
 }
 
-// couldBeMasked reports whether the job would be valid with privacy: {updates: masked} and no other
-// change.
+// couldBeMasked reports whether the job would still be valid if secure aggregation were enabled and
+// nothing else changed.
 func (s *Submission) couldBeMasked() bool {
 	settings, err := jobspec.Settings(s.Spec)
 	if err != nil || s.file.Protocol > 0 && !protocol.SecureAggregation.In(s.file.Protocol) {

@@ -174,8 +174,8 @@ func isFormula(text string) bool {
 	return false
 }
 
-// isDecimal reports whether text consists of digits and at most one point or comma. It is a fast
-// path that avoids amountPattern for most numbers.
+// isDecimal reports whether text consists of digits and at most one point or comma. This quick test
+// saves matching most numbers against the regular expression amountPattern.
 func isDecimal(text string) bool {
 	signs := 0
 	for i := range len(text) {

@@ -23,7 +23,7 @@ import (
 type Drafted struct {
 	*infer.Draft
 	Text []byte           // the schema file, with comments
-	Read dialects.Options // format options, as in the read key of jobs and experiments
+	Read dialects.Options // format options, as under "read" in job and experiment files
 }
 
 // Draft infers a schema from a data file and prints any warnings.

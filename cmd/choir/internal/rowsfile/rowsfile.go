@@ -20,7 +20,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Flags are the format options of a data file. Configuration files use the same names as keys.
+// Flags holds the command-line flags that describe the format of a data file. The same options have
+// the same names in configuration files.
 type Flags struct {
 	Separator    string `help:"CSV field separator: a character, or tab. Default: detected from the header." placeholder:"CHAR"`
 	Numbers      string `help:"Number format of the file. Pass one of these examples: 1249.5 or 1249,5 or 1,249.5 or 1.249,5. Required if the file is ambiguous." placeholder:"EXAMPLE"`
@@ -161,8 +162,8 @@ func PrintSkipped(t *cli.Terminal, skipped validate.Skipped) {
 	PrintWarnings(t, skipped, "--numbers 1.249,5 or 1,249.5")
 }
 
-// PrintWarnings is like PrintSkipped, for commands that have no --numbers flag. Its hints suggest
-// the setting given in `numbers` instead of that flag.
+// PrintWarnings is like PrintSkipped, for commands that have no --numbers flag. The `numbers`
+// argument is the text with which hints tell the user how to set the number format.
 func PrintWarnings(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, bad := range skipped.First {
 		fmt.Fprintf(t.Err, "skipped: %s\n", bad)

@@ -54,9 +54,9 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schem
 func SetZone(
 	ctx context.Context, w io.Writer, h localnode.Data, zone string,
 ) (*schemas.Schema, error) {
-	// Start from the schema as the user declared it. The full schema also has the vocabulary
-	// collected from the rows, which must not become permanent: it has to be deleted when those
-	// rows are.
+	// Start from the schema that the user declared. The table's full schema also includes the
+	// vocabulary that was collected from rows. Saving the full schema would make that vocabulary
+	// permanent, but it must be deleted together with the rows.
 	old, err := h.DeclaredSchema(ctx)
 	if err != nil {
 		return nil, err

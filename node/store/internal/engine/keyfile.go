@@ -27,16 +27,18 @@ import (
 // removed key remains. (Some disks remap writes, and may keep the old blocks for a while.)
 //
 // The file also holds a spare wrapping key, so that rows can be removed even when the key file
-// cannot be written. Keys that belong to another store are kept until rows are next destroyed,
-// because that store may only have been moved away temporarily.
+// cannot be written.
+//
+// The file may contain keys of another store, which may only have been moved away temporarily. Such
+// keys are kept until the next time that rows are destroyed.
 type keyFile struct {
 	path string
 	box  *seal.Box
 	// keys holds the encryption keys, indexed by the string form of keyName. In the previous file
 	// format (layout 2), each import had its own key, indexed by import id.
 	keys map[string][]byte
-	// texts is a flag that is set if the table stores the original text of its text columns. The
-	// key file then has the version keysOfTexts.
+	// `texts` is true if the table stores its text columns unhashed. The key file's version number
+	// is then keysOfTexts.
 	texts       bool
 	beforeWrite func() error
 }
@@ -55,7 +57,7 @@ func (n keyName) next() keyName  { return keyName{n.store, n.generation + 1} }
 const (
 	keysOfLayout2 = 1
 	keysOfLayout3 = 3
-	keysOfTexts   = 4 // like keysOfLayout3, but the table also stores original texts
+	keysOfTexts   = 4 // like keysOfLayout3, for a table that stores unhashed text
 )
 
 // openKeyFile reads the key file. If the file is missing or damaged, the error matches
@@ -182,8 +184,9 @@ func (k *keyFile) finish(current keyName) error {
 		current.next().String(): k.box.NewKey()})
 }
 
-// markTexts sets the file's version to keysOfTexts, so that versions of choir that cannot read
-// stored texts reject the store.
+// markTexts records in the key file that the table stores unhashed text. It does so by setting the
+// file's version to keysOfTexts. Older versions of choir, which cannot read such text, then reject
+// the store.
 func (k *keyFile) markTexts() error {
 	k.texts = true
 	err := k.write(k.keys)

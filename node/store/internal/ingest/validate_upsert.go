@@ -129,9 +129,9 @@ func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
 	return m
 }
 
-// explainBy records the date order and time zone that the user has set for the file, and the time
-// zones of earlier imports. The `observe` method needs them to ignore timestamps that changed only
-// because the user corrected one of these options.
+// explainBy stores the file's date order and time zone, as set by the user, and the time zones of
+// earlier imports. With these, the `observe` method can ignore a timestamp that changed only
+// because the user corrected the date order or the time zone.
 func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
 	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
@@ -179,10 +179,14 @@ func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	}
 }
 
-// validateKey warns if the key column does not seem to identify rows. It warns if the file changes
-// the timestamp of most rows that it replaces, and these rows outnumber the unchanged ones. (Many
-// unchanged rows show that the key works.) The warning's Line field holds a row number, which
-// findLines later converts to a line number.
+// validateKey returns a warning if the key column does not seem to identify rows. Two conditions
+// must hold:
+//
+//   - The file changes the timestamp of most of the rows that it replaces.
+//   - Those rows outnumber the rows that the file leaves unchanged. (Many unchanged rows show that
+//     the key column works.)
+//
+// The warning's Line field holds a row number, which findLines later converts to a line number.
 func (u *upsert) validateKey() []validate.Warning {
 	m := &u.timeChanges
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {

@@ -104,8 +104,8 @@ func (tx *Tx) editImportLog(edit func(*importlog.Record)) {
 // keepImportLog writes the current import log, unless it is already stored.
 func (tx *Tx) keepImportLog() { tx.editImportLog(func(*importlog.Record) {}) }
 
-// LogRows records in the import log that a batch or feedback arrived. Call it in the transaction
-// that stores the rows.
+// LogRows records in the import log that a batch of rows or feedback on predictions has arrived.
+// Call it in the transaction that stores the rows.
 func (tx *Tx) LogRows() { tx.editImportLog(func(r *importlog.Record) { r.Arrive(tx.table.Now()) }) }
 
 // LogFile records in the import log that a file was imported.
@@ -116,9 +116,8 @@ func (tx *Tx) LogFile(digest string) {
 // LogIdleFile records in the import log that importing a file changed no rows. If the file has rows
 // and is identical to the previous file, it is logged as rejected, with the reason ImportedBefore.
 //
-// The previous file's digest is read from the import log, because the table's list of imports may
-// not include that file. This happens if the file only replaced existing rows, or if its rows have
-// expired.
+// The previous file's digest comes from the import log, not from the table's list of imports. That
+// list may omit a file that only replaced existing rows, or whose rows have expired.
 func (tx *Tx) LogIdleFile(digest string, hasRows bool) {
 	tx.editImportLog(func(r *importlog.Record) {
 		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && !tx.IsDryRun() {

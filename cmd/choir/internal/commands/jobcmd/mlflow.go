@@ -22,7 +22,7 @@ type tracker struct {
 
 	run    *mlflow.Run // nil until the first job status is reported
 	round  uint64      // the last round that was reported
-	model  []byte      // digest of the model of the last reported round
+	model  []byte      // model digest from the last round that was reported to MLflow
 	status mlflow.Status
 	// released identifies the last release that was reported, by the blob id of its first variant.
 	released []byte

@@ -153,8 +153,9 @@ func (c *Command) resultTable(r *result) (s resultTable) {
 	return s
 }
 
-// summaryTable builds the output of a query that has neither --by nor any statistic. The table has
-// one line for the total of all rows, one for each numeric column, and one for each category.
+// summaryTable builds the output of a query that specifies no grouping (--by) and no statistic. The
+// table has one line for the total of all rows, one for each numeric column, and one for each
+// category.
 func (c *Command) summaryTable(r *result) resultTable {
 	var s resultTable
 	for _, statistic := range strings.Fields("column value rows nodes mean p25 p50 p75") {
