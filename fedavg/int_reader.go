@@ -75,9 +75,9 @@ func (v *intReader[T]) next(block []T) []T {
 	return block
 }
 
-// skipBlocks skips blocks of integers without decoding them, as long as all their values are
-// certain to be within ±bound. It can tell this from the integers' encoded width or from their
-// bitwise OR. It never skips the list's final block.
+// skipBlocks skips blocks of integers without decoding them. It stops at the first block that may
+// have a value outside ±bound, judging by the integers' encoded width or their bitwise OR. It never
+// skips the list's final block.
 func (v *intReader[T]) skipBlocks(bound int64) {
 	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
 		switch {

@@ -8,11 +8,10 @@ import (
 	"choir.example/model/kernel"
 )
 
-// sharedNoiseLearner implements DP-SGD in which the nodes share the job of adding noise. Each node
-// sends the sum of its clipped gradients plus its share of the noise. The node must send these
-// values unchanged, or the shares would not add up to the full noise. It therefore takes no
-// optimiser step. The server divides the total by the noisy number of examples, and passes the
-// result to the strategy.
+// sharedNoiseLearner implements DP-SGD in which each node adds only a share of the noise. A node
+// sends the sum of its clipped gradients plus its noise share. It takes no optimiser step, because
+// the shares add up to the full noise only if they are sent unchanged. The coordinator divides the
+// total by the noisy number of examples, and passes the result to the strategy.
 type sharedNoiseLearner struct{ gradientLearner }
 
 func (n sharedNoiseLearner) clientUpdate(c *Client, w *Work) (*Update, error) {
@@ -56,8 +55,8 @@ func (n sharedNoiseLearner) serverUpdate(
 	return n.combineGradients(global, state, c, func(int) float64 { return step })
 }
 
-// checkSharedNoise returns an error if no quantisation grid can represent the shared noise for a
-// model of this size.
+// checkSharedNoise checks a job in which the nodes each add a share of the privacy noise. It
+// returns an error if no quantisation grid can represent that noise for a model of this size.
 func (a *Algorithm) checkSharedNoise() (err error) {
 	if mechanism.SharesNoise(a.Privacy) {
 		_, err = mechanism.SharedGrid(a.Privacy, a.Size())

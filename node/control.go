@@ -41,8 +41,8 @@ func (n *Node) startControl() (*control, error) {
 	defer dir.Close()
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: short, Net: "unix"})
 	if err == nil {
-		// The listener's path may refer to the file descriptor of dir, and becomes invalid when dir
-		// is closed. Close must therefore not try to remove the socket by that path.
+		// Stop l.Close from removing the socket file. The socket's path may go through the file
+		// descriptor of `dir` (see shortPath), so the path can be invalid once `dir` is closed.
 		l.SetUnlinkOnClose(false)
 		err = osfile.Restrict(path)
 	}
@@ -68,8 +68,9 @@ func shortPath(path string) (dir *os.File, short string, err error) {
 	return dir, fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), nil
 }
 
-// serve handles requests on the control socket until stop is called. An import that is still
-// running then has a short time to finish, and is otherwise rolled back.
+// serve handles requests on the control socket until the returned function (`stop`) is called. If
+// an import is running at that point, it gets a short time to finish. If it does not finish, it is
+// rolled back.
 func (c *control) serve(n *Node) (stop func()) {
 	end := inference.StartHTTP(n.deps.Log, "control socket", c.http,
 		func() error { return c.http.Serve(c.listener) })

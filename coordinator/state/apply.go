@@ -99,8 +99,8 @@ func Apply(s *State, index, term uint64, command []byte) (*State, error) {
 type transition struct {
 	*State
 	index, term uint64
-	// The incident flag is true if the command was rejected but recorded an incident. Apply then
-	// keeps the new state instead of discarding it.
+	// `incident` is true if the command was rejected but recorded an incident. Apply then keeps the
+	// new state instead of discarding it.
 	incident bool
 	by       attribution
 }
@@ -202,8 +202,8 @@ func (t *transition) record(r audit.Record) {
 }
 
 // recordDate adds a timestamp to the audit log if the day has changed since the previous timestamp.
-// `ms` is the command's time in Unix milliseconds, or 0 if the command has no time. Commands that a
-// person issued are skipped, because applyAs has already recorded their time.
+// `ms` is the command's time in Unix milliseconds, or 0 if the command has no time. recordDate does
+// nothing if a person issued the command, because applyAs has then already recorded the time.
 func (t *transition) recordDate(ms int64) {
 	if day := ms / dayMS; ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day

@@ -2,9 +2,9 @@ package state
 
 import "slices"
 
-// Nodes encrypt a round's updates to the epoch keys that were each coordinator's newest when the
-// round opened. When a coordinator announces a new key, the state keeps the old one until every
-// round that uses it has ended. The coordinator then destroys the old private key, so that
+// When a round opens, it records each coordinator's newest epoch key, and nodes encrypt the round's
+// updates to those keys. When a coordinator announces a new key, the state keeps the old one until
+// every round that uses it has ended. The coordinator then destroys the old private key, so that
 // intercepted updates can never be decrypted later (forward secrecy).
 
 // NamedKey is a coordinator's epoch key together with the certificate chain needed to verify its
@@ -27,10 +27,10 @@ func (s *State) newestEpochs() map[string]uint64 {
 	return out
 }
 
-// RoundKeys returns the keys that the updates of an open round are encrypted to, in the order of
-// s.Coordinators. These are the keys that were fixed when the round opened, except those of
-// coordinators that have since been removed. If no coordinator had announced a key at that time, it
-// returns the newest keys.
+// RoundKeys returns the epoch keys to which an open round's updates are encrypted, in the order of
+// s.Coordinators. The keys are chosen when the round opens. RoundKeys omits the keys of
+// coordinators that have since been removed. If the round opened before any key was announced,
+// RoundKeys returns each coordinator's newest key.
 func (s *State) RoundKeys(r *Round) []NamedKey {
 	named := r.Epochs
 	if len(named) == 0 {
@@ -47,9 +47,9 @@ func (s *State) RoundKeys(r *Round) []NamedKey {
 	return out
 }
 
-// NeedsEpoch reports whether a coordinator must keep the private half of the epoch key with the
-// given number. It must if this is its newest announced key, or if an open round's updates are
-// encrypted to it. NeedsEpoch returns false for a key that has not been announced yet.
+// NeedsEpoch reports whether a coordinator must keep the private key for the given epoch. This is
+// true for the coordinator's newest announced key, and for any key to which an open round's updates
+// are encrypted. It is false for a key that has not been announced yet.
 func (s *State) NeedsEpoch(coordinator string, epoch uint64) bool {
 	c, ok := s.Coordinator(coordinator)
 	return ok && (c.Epoch.Epoch == epoch || s.epochInUse(coordinator, epoch))

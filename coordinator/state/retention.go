@@ -76,9 +76,9 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
 	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().Guarded() {
-		// The job is neither masked nor private. It never was, because these protections cannot be
-		// turned off. Record this in the job's releases, so that nodes may still report metrics for
-		// the releases after the job is deleted.
+		// The job is neither masked nor private. These protections cannot be turned off, so the job
+		// never had them. Record this in its releases, so that nodes may still report metrics for
+		// those releases after the job is deleted.
 		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })
 	}
 	if protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(j.MustSpec()) {

@@ -61,8 +61,8 @@ type servingRow struct {
 	Version uint64
 	*choirv1.ServingSum
 	Within time.Duration // 95th percentile of the prediction latency
-	// The `Right` field is the accuracy, as text, of the predictions whose true outcome is known.
-	// It is empty if no outcome is known.
+	// `Right` is the formatted accuracy of the predictions whose true outcome is known. It is empty
+	// if no outcome is known.
 	Right string
 }
 

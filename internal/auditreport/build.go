@@ -20,7 +20,7 @@ type builder struct {
 	ledger   audit.Ledger
 	jobs     map[string]*Job
 	nodes    map[string]*Node
-	// firstInPeriod is the number of records that precede the date range that the report covers.
+	// firstInPeriod is the number of log records that precede the report's date range.
 	firstInPeriod int
 	maskings      Maskings
 	requiredMasks audit.Masks     // secure aggregation settings that the policy requires
@@ -78,8 +78,8 @@ func New(records []audit.Record, cfg Config) *Report {
 		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	// Record the privacy policy in the report. The loop above has not done so if the report's date
-	// range contains no log records.
+	// Add the privacy policy to the report. The loop above normally does this, but not if the
+	// report's date range contains no log records.
 	r.OutsideRounds.recordPolicy()
 	r.addNodes()
 	r.addOrders(records[:end])
@@ -201,8 +201,8 @@ func (r *builder) readJob(record audit.Record) {
 			"all rounds up to round %d",
 			len(x.Nodes), x.To)
 	case *audit.Released:
-		// This release resulted from a person's action, so it is a rollback. Report the action
-		// instead of a new release.
+		// If a person caused this release, it is a rollback. Report the person's action instead of
+		// a new release.
 		if r.act.Text != "" {
 			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
 			break

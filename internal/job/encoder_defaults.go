@@ -77,8 +77,8 @@ func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg
 	} else if schema.Classes() > manyClasses {
 		s.Strategy.ServerRate, p.Clipping = .3, cmp.Or(p.Clipping, mechanism.PlainClipping)
 	}
-	// Make each node compute one gradient per round. These defaults are unnecessary if the nodes
-	// add the noise jointly, because such a job always uses one gradient per round.
+	// Make each node compute one gradient per round. If the nodes add the privacy noise jointly,
+	// the job already does this and needs no such defaults.
 	if !mechanism.SharesNoise(*p) {
 		p.Steps, p.SampleRate = cmp.Or(p.Steps, 1), cmp.Or(p.SampleRate, .5)
 		s.Local.LearningRate = 1 / cmp.Or(p.Clip, 1)

@@ -12,7 +12,8 @@ type UnmatchedCategories struct {
 	Model, Schema []string
 }
 
-// String returns a warning that lists the unmatched categories, followed by their effect or a fix.
+// String returns a warning that lists the unmatched categories. The warning ends by saying how the
+// model treats them or how to fix the schema.
 func (c UnmatchedCategories) String() string {
 	var parts []string
 	if c.Model != nil {

@@ -24,10 +24,10 @@ func Activate(dst, x []float32, act Activation) {
 	}
 }
 
-// asClamp expresses as much of an activation as possible as a clamp to [low, high], because kernels
-// can clamp a result before they store it. The third result is the activation that the caller must
-// still apply. For ReLU and ReLU6, it is Identity. Any other activation is returned unchanged, with
-// infinite bounds.
+// asClamp converts an activation to a clamp to [low, high] if possible, because kernels can clamp a
+// result before they store it. `rest` is the activation that the caller must still apply. ReLU and
+// ReLU6 can be converted, so `rest` is Identity for them. For any other activation, the bounds are
+// infinite and `rest` is the activation itself.
 func asClamp(act Activation) (low, high float32, rest Activation) {
 	low, high = float32(math.Inf(-1)), float32(math.Inf(1))
 	switch act {

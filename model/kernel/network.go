@@ -60,13 +60,13 @@ func mergeExchange(rows int) func(yield func(i, j int) bool) {
 	}
 }
 
-// prune removes the comparisons that a partial sort does not need. The rows form three ranges, [0,
-// lo), [lo, hi) and [hi, rows), and the order within each range does not matter. Working backwards,
-// prune drops a comparison between two rows of the same range, unless a later comparison uses
-// either row.
+// prune removes the comparisons that a partial sort does not need. A partial sort only moves each
+// value into the correct range of rows: [0, lo), [lo, hi) or [hi, rows). The order within a range
+// does not matter. prune visits the comparisons from last to first. It drops a comparison between
+// two rows of the same range, unless it has kept a later comparison that uses either row.
 func (n *Network) prune(lo, hi int) {
-	// For each row, `part` holds the index (0, 1 or 2) of the range that contains the row. The
-	// entry changes to the constant `used` once a retained comparison involves the row.
+	// part[i] is the index (0, 1 or 2) of the range that contains row i. Once a comparison that
+	// involves the row is kept, part[i] is set to the constant `used`.
 	part := make([]int, n.rows)
 	for i := range part {
 		if i >= lo {

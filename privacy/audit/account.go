@@ -8,25 +8,27 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// Account tracks the privacy budget that each node has spent in one job. Adding a cost to a node's
-// spent budget is called charging the node. `Entry` is the one-time cost of the statistics round,
-// and `Round` is the cost of one training round.
+// Account tracks the privacy budget that each node has spent in one job. To charge a node is to add
+// a cost to its spent budget. `Entry` is the one-time cost of the statistics round, and `Round` is
+// the cost of one training round.
 //
-// A row can spend at most the cost of the statistics round plus that of `Most` training rounds.
-// Because this limit is fixed in advance, the job's own epsilon may be computed at whichever Rényi
-// order gives the lowest value.
+// A row is charged for at most the statistics round and `Most` training rounds. This limit is fixed
+// in advance. It is therefore valid to compute the job's epsilon at the Rényi order that gives the
+// lowest value.
 type Account struct {
 	Entry, Round dp.Price
-	// Most is the maximum number of training rounds that may use a row without exceeding the job's
-	// privacy budget.
+	// `Most` is the job's limit on how many training rounds may use the same row. More rounds would
+	// exceed the job's privacy budget.
 	Most int64
 	// Paid counts the rounds on which each node has spent privacy budget, keyed by node name. It
 	// omits nodes that have not been charged in this job.
 	Paid map[string]Paid `json:",omitempty"`
-	// Shared is true if each node adds only a share of the job's noise. In such a job, every
-	// attempt at a round draws fresh noise and spends privacy budget. The cost of a round
-	// (Account.Round) counts only the noise that the node itself adds. The recorded spending and
-	// the federation's cap on epsilon therefore hold even if no other node is honest.
+	// `Shared` is true if each node adds only a share of the job's noise. In such a job, every
+	// attempt at a round draws fresh noise and spends privacy budget.
+	//
+	// A round's cost (Account.Round) is computed from the node's own noise share alone. The
+	// recorded spending is therefore valid, and the federation's cap on epsilon holds, even if all
+	// other nodes are dishonest.
 	Shared bool `json:",omitempty"`
 
 	// Window is the number of days of rows that a round reads, ending with the day of the round. 0
@@ -35,7 +37,7 @@ type Account struct {
 	// Days maps a node's name to its spent privacy budget, broken down by the day on which the rows
 	// arrived. It is used only if Window > 0. It then lists the same nodes as the `Paid` map.
 	Days map[string]*Days `json:",omitempty"`
-	// Renews is true if the job's terms were updated to allow the statistics round to run again.
+	// Renews is true if a job update has allowed the statistics round to run again.
 	Renews bool `json:",omitempty"`
 }
 
@@ -53,8 +55,8 @@ type Paid struct {
 // Days tracks a node's spent privacy budget in a job that reads only the rows of recent days. The
 // rows of each day have their own counts. Nodes with identical counts may share one Days value.
 type Days struct {
-	// Entry holds a count for each day. The count is 1 if that day's rows have spent privacy budget
-	// on the statistics round.
+	// `Entry` holds a count for each day. The count is 1 if the statistics round has spent privacy
+	// budget of that day's rows, and 0 otherwise.
 	Entry  dp.Counts `json:",omitzero"`
 	Rounds dp.Counts `json:",omitzero"`
 	// Last is the day of the most recent round on which the node spent privacy budget. If that
@@ -102,13 +104,14 @@ func (a *Account) Of(node string) (paid dp.Account) {
 }
 
 // Epsilon returns the highest epsilon that any row of any node has spent in this job. `entry` is
-// the privacy cost of the statistics round, and `round` is that of one training round. Pass a.Entry
-// and a.Round for the worst case. If each node adds only a share of the noise, the costs are lower
-// when the other nodes are honest. Pass those lower costs to get the epsilon for that case.
+// the privacy cost of the statistics round, and `round` is the cost of one training round.
+//
+// Pass a.Entry and a.Round to get the worst case. In a job with shared noise, the caller can
+// instead pass the lower costs that apply if the other nodes are honest.
 func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
-	// `others` is the highest number of training rounds that any row has been charged for.
-	// `entered` is the same maximum over only the rows that were also charged for the statistics
-	// round, or -1 if there are no such rows.
+	// Both variables hold the highest number of training rounds that a row has been charged for.
+	// `others` covers all rows. `entered` covers only the rows that were also charged for the
+	// statistics round, and is -1 if there are none.
 	entered, others := int64(-1), int64(0)
 	for node, p := range a.Paid {
 		others = max(others, p.Rounds)
@@ -141,9 +144,9 @@ func (a *Account) nodeAccount(node string) nodeAccount {
 	return nodeAccount{p, entered, a.Days[node]}
 }
 
-// bill is the privacy cost that one audit log record adds to a node's rows from a range of days.
-// The cost covers a number of training rounds. If `entry` is true, it also covers the statistics
-// round, which is charged only once for each day's rows.
+// bill is a privacy cost to charge to a node because of one audit log record. It applies to the
+// rows that arrived on the days in `window`, and covers a number of training rounds. If `entry` is
+// true, it also covers the statistics round, which is charged only once for each day's rows.
 type bill struct {
 	window dp.Window
 	entry  bool
@@ -190,10 +193,10 @@ func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill
 	return b
 }
 
-// entryInRounds expresses the privacy cost of the statistics round as a number of training rounds.
-// It rounds up, so that these rounds cost at least as much at every Rényi order. Rows that are used
-// for statistics a second time are charged this number of rounds. The job's limit on rounds
-// (a.Most) thus also limits repeated statistics.
+// entryInRounds returns a number of training rounds that together cost at least as much privacy
+// budget as the statistics round, at every Rényi order. If rows are used for statistics a second
+// time, they are charged for this many training rounds. As a result, the job's limit on rounds
+// (a.Most) also limits how often statistics can be repeated.
 func (a *Account) entryInRounds() (n int64) {
 	for i, round := range a.Round {
 		n = max(n, min(a.Entry[i]/max(round, 1), maxRounds)+1)
@@ -201,15 +204,15 @@ func (a *Account) entryInRounds() (n int64) {
 	return n
 }
 
-// refuses reports whether the additional privacy cost b would make any of the node's rows exceed
-// the job's budget.
+// refuses reports whether charging b to a node would exceed the job's privacy budget for any of the
+// node's rows.
 func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	switch {
 	case a.Window == 0:
 		return s.Rounds+b.rounds > a.Most ||
-			// Also reject the statistics round if the node has no privacy budget left for training.
-			// This can happen even before the job starts, because a restore from a backup counts
-			// all planned rounds as spent.
+			// Also reject the statistics round (round 0) if the node has no privacy budget left for
+			// training. This can happen even before the job starts: after a restore from a backup,
+			// the node is charged for all planned rounds.
 			round == 0 && s.Rounds >= max(a.Most, 1)
 	case s.days == nil:
 		return b.rounds > a.Most
@@ -218,8 +221,8 @@ func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 }
 
 // pay charges the given privacy costs to a node, and returns the node's updated account for this
-// job. It also adds the costs to `total`, the node's spending over all jobs. No row is charged for
-// more than the job's maximum number of rounds (a.Most), because no more rounds can have run.
+// job. It also adds the costs to `total`, the node's spending over all jobs. A row is charged for
+// at most a.Most rounds, because the job cannot have used the row more often.
 //
 // `total` and s.days are modified in place, so they must not be shared with another node.
 func (a *Account) pay(s nodeAccount, total *dp.Account, bills ...bill) nodeAccount {
@@ -247,8 +250,8 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 			total.Debit(w, &a.Entry, 1-paid)
 		}
 	}
-	// Fast path: every day stays within the maximum number of rounds, so all days are charged the
-	// full amount.
+	// Fast path: no day's rows would exceed the job's limit on rounds (a.Most), so charge all of
+	// b.rounds to every day.
 	if days.Rounds.Most(b.window)+b.rounds <= a.Most {
 		days.Rounds.Raise(b.window, b.rounds)
 		total.Debit(b.window, &a.Round, b.rounds)
@@ -264,10 +267,11 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 }
 
 // writeOffBills returns the privacy costs to charge a node after the coordinators were restored
-// from a backup. The records of the given days are lost, so writeOffBills assumes that every
-// possible round ran on those days. Each row is charged for the rest of the job's current run, and
-// for every further run that could have read the row. Rows that arrived after those days are not
-// charged.
+// from a backup. `days` is the range of days whose audit records were lost. writeOffBills assumes
+// that the job ran every round that it could have run on those days.
+//
+// Each row is therefore charged for the rest of the job's current run, and for every later run that
+// could have read the row. Rows that arrived after those days are not charged.
 func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
 	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
 	// With shared noise, every attempt spends privacy budget. The restore may have lost any number
@@ -278,8 +282,8 @@ func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (b
 	if a.Window == 0 {
 		return []bill{{entry: !s.entered, rounds: rest}}
 	}
-	// A repeated attempt is charged again if it opens on a new day, because the job then reads
-	// different rows. Assume that this happened once on each day whose records were lost.
+	// If a round is retried on a new day, it reads different rows and is charged again. Assume one
+	// such retry on each day whose audit records were lost.
 	entry, daily := a.Renews || r.After == 0 && s.Last == 0, int64(1)
 	if entry {
 		daily = a.entryInRounds()
@@ -290,9 +294,9 @@ func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (b
 		runs := min(int64(mechanism.MaxRunsPerRow(int(reading), every)), maxRounds)
 		b := bill{dp.Window{From: d, To: d + 1}, entry,
 			rest + reading*daily + runs*int64(min(r.EveryRounds, maxRounds))}
-		// The records are lost for every day on which the job could have read the rows of day d.
-		// The same may be true for the rows of the following days. All these rows have the same
-		// privacy cost, so they share one bill.
+		// The job can read the rows of day d for a.Window days. If the records of all those days
+		// are lost, the rows are charged for a full window. The rows of later days cost the same,
+		// as long as their whole window is lost too. Use one bill for all these rows.
 		if reading == int64(a.Window) {
 			d = days.To - dp.Day(a.Window)
 			b.window.To = d + 1

@@ -57,7 +57,8 @@ func IsAct(before, record Record) bool {
 	return false
 }
 
-// Check returns an error if the person named in r cannot have caused the given record.
+// Check returns an error if the person named in r cannot have performed the action that the record
+// `act` describes.
 func (r *Acted) Check(act Record) error {
 	role := seal.Role(r.Role)
 	if role != seal.RoleOperator && role != seal.RoleOfficer {
@@ -101,9 +102,9 @@ func (h *history) attribute(r *Acted) error {
 	return nil
 }
 
-// checkPerson checks who caused record r. If r follows a record that names a person (type Acted),
-// that person must be able to cause r. Otherwise, r must not be an action that requires a named
-// person.
+// checkPerson checks that record r is correctly attributed to a person. If the previous record
+// names a person (an `Acted` record), that person must be allowed to perform the action in r.
+// Otherwise, r must be a record that needs no attribution.
 func (h *history) checkPerson(r Record) error {
 	if a, ok := h.previous.(*Acted); ok {
 		if err := a.Check(r); err != nil {

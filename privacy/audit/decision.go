@@ -42,13 +42,14 @@ type Decision struct {
 
 	// Required is true if a policy decision requires an officer's approval for every job.
 	Required bool
-	// Epsilon, Delta and Cap are set by a policy decision. They limit the privacy budget that each
-	// node may spend over all jobs. Epsilon and Delta are decimal numbers, and Cap is the same
-	// limit with one value per Rényi order (a dp.Price). All three are empty if there is no limit.
+	// A policy decision can limit the privacy budget that each node may spend over all jobs.
+	// Epsilon and Delta state that limit as decimal numbers. Cap states the same limit as a
+	// dp.Price, which has one value per Rényi order. All three are empty if there is no limit.
 	Epsilon, Delta string
 	Cap            []int64
-	// Masks is set by a policy decision that requires secure aggregation. It holds the weakest
-	// settings that later rounds may use. The LiftsMasks field removes that requirement.
+	// A policy decision sets `Masks` to require secure aggregation. The field holds the weakest
+	// settings that later rounds may use. A policy decision sets `LiftsMasks` to remove the
+	// requirement.
 	//
 	// If neither field is set, the previous requirement stays in force. Versions of choir without
 	// secure aggregation set neither field, so their decisions cannot remove the requirement.
@@ -70,8 +71,8 @@ func (r *Decision) visit(v visitor) {
 	r.visitExtension(v)
 }
 
-// visitExtension encodes or decodes the optional fields that were added in later versions of choir.
-// In the signed message, these fields come after the fields that Decision.statement encodes.
+// visitExtension encodes or decodes the optional fields that later versions of choir added to a
+// decision. In the signed message, they follow the original fields (see Decision.statement).
 func (r *Decision) visitExtension(v visitor) {
 	if !v.more(r.DecidesMasks() || r.Limits != Limits{}) {
 		return
@@ -147,9 +148,9 @@ func (r *Decision) Sign(key ed25519.PrivateKey) {
 // decision and the last restore.
 func NextDecision(last, restore uint64) uint64 { return max(last, NumbersAfter(restore)) + 1 }
 
-// Check verifies that r is well formed and that a current officer signed it as the federation's
-// next decision. The caller passes the digest of the job terms (`terms`), and whether r.Key belongs
-// to a current officer (`isOfficer`).
+// Check verifies that r is well formed, is the federation's next decision, and is signed by a
+// current officer. `terms` is the digest of the job terms. `isOfficer` is true if r.Key belongs to
+// a current officer.
 func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer bool) error {
 	policy, texts := r.Action == DecidePolicy, fmt.Sprintf("%s %s %s %s",
 		r.Officer, r.Reason, r.Epsilon, r.Delta)
@@ -183,8 +184,8 @@ func (r *Decision) Check(cluster string, next uint64, terms [32]byte, isOfficer 
 	return nil
 }
 
-// checkCap checks that the limit in r.Cap allows no more privacy loss than the stated Epsilon and
-// Delta do.
+// checkCap checks that the decision's two forms of the privacy limit agree: r.Cap must not allow
+// more privacy loss than r.Epsilon and r.Delta allow.
 func (r *Decision) checkCap() error {
 	if len(r.Cap) == 0 {
 		return nil
@@ -200,8 +201,9 @@ func (r *Decision) checkCap() error {
 	return nil
 }
 
-// NeedsApproval reports whether a job needs an officer's approval. If there is a cap on epsilon,
-// every job without differential privacy needs one, because its privacy loss is unbounded.
+// NeedsApproval reports whether a job needs an officer's approval. If `required` is true, every job
+// does. Otherwise, a job needs approval if the federation caps epsilon and the job has no
+// differential privacy, because its privacy loss is then unbounded.
 func NeedsApproval(required bool, l Ledger, job string) bool {
 	return required || len(l.Cap) > 0 && l.Accounts[job] == nil
 }

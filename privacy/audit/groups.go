@@ -30,9 +30,12 @@ type GroupsFixed struct {
 	GroupOf []uint32 // group number (from 1) of each node in the cohort; 0 means no group
 	Groups  []GroupTerms
 
-	// InSets is true if the round sums evaluations and statistics only over the job's fixed sets of
-	// nodes. If `Whole` is also true, each group is exactly one fixed set. If `Whole` is false,
-	// each group contains smaller fixed sets for evaluations, which `Sets` lists as bit masks.
+	// `InSets` is true if the round sums evaluations and statistics only over the job's fixed sets
+	// of nodes. There are then two cases:
+	//
+	//   - If `Whole` is true, each group is exactly one fixed set.
+	//   - Otherwise, each group contains smaller fixed sets for evaluations. The `Sets` field lists
+	//     their members as bit masks.
 	InSets, Whole bool
 	Sets          [][]uint64
 }
@@ -78,9 +81,8 @@ type GroupsCounted struct {
 	// LeftOut lists, in sorted order, the nodes whose updates were accepted but are missing from
 	// the sum because their group was excluded.
 	LeftOut []string
-	// Sets lists the fixed sets of nodes whose evaluations are included in the RoundClosed record.
-	// It has one list for each element of the Groups field, or is empty if no evaluations are
-	// included.
+	// `Sets` lists, for each group in `Groups`, the fixed sets of nodes whose evaluations are
+	// included in the RoundClosed record. It is empty if no evaluations are included.
 	Sets [][]uint64
 }
 
@@ -91,8 +93,9 @@ type RoundVoid struct {
 	Job     string
 	Round   uint64
 	Attempt uint32
-	// Skipped is true if the round is void because of a restore from a backup. Nodes had unmasked
-	// the round's sum before the restore, but the backup lacks the round's Charged record.
+	// Skipped is true if the round is void because the coordinators were restored from a backup. In
+	// that case, nodes had already unmasked the round's sum, but the backup has no record of this
+	// (the round's `Charged` record is missing).
 	Skipped bool
 }
 

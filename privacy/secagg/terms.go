@@ -20,7 +20,8 @@ type Terms struct {
 	Colluders int // number of members that may collude with a malicious coordinator
 }
 
-// Validate returns an error if no group could meet the terms.
+// Validate returns an error if the privacy requirements in t are out of range, for example if they
+// need a group of more than MaxGroup nodes.
 func (t Terms) Validate() error {
 	switch {
 	case t.HideAmong < 2 || t.HideAmong > MaxGroup:
@@ -48,8 +49,8 @@ func (t Terms) Threshold(n int) int {
 // minGroupSize returns the size of the smallest group that meets the terms.
 func (t Terms) minGroupSize() int { return max(MinGroup, t.HideAmong+t.Colluders) }
 
-// join returns the weakest privacy requirements that satisfy both t and o, by taking the maximum of
-// each field.
+// join combines two sets of privacy requirements by taking the stricter (larger) value of each
+// field.
 func (t Terms) join(o Terms) Terms {
 	return Terms{max(t.HideAmong, o.HideAmong), max(t.Colluders, o.Colluders)}
 }
@@ -64,9 +65,9 @@ type Demand struct {
 	Peers [][32]byte
 }
 
-// of returns the privacy requirements that a node's owner has for a specific group. `self` is the
-// node's index in `members`. If the owner pins trusted peers, each member that is not pinned counts
-// as an additional colluder.
+// of returns the node owner's privacy requirements for a specific group. `self` is the node's index
+// in `members`. If the owner pins trusted peers, each member that is not pinned counts as an
+// additional colluder.
 func (d Demand) of(members []Member, self int) Terms {
 	t := d.Terms
 	if d.Peers == nil {

@@ -114,9 +114,9 @@ type recovery struct {
 	shares, answers Messages
 
 	wrongShares, wrongDealers Set
-	// holders is the set of members whose shares were used to reconstruct the previous seed. The
-	// next seed usually uses the same members, so the `factors` field caches their Lagrange
-	// coefficients.
+	// `holders` is the set of members whose secret shares were used to reconstruct the last mask
+	// seed. `factors` caches their Lagrange coefficients, because the next seed usually uses the
+	// same members.
 	holders Set
 	factors []scalar
 }
@@ -159,9 +159,9 @@ func (r *recovery) masks() ([]mask, error) {
 	return masks, nil
 }
 
-// seed reconstructs one mask seed of the member with index dealer, from the secret shares that the
-// survivors revealed. It skips shares that do not match their hashes, and uses only as many valid
-// shares as the threshold requires.
+// seed reconstructs one of a member's mask seeds from the secret shares that the survivors
+// revealed. `dealer` is the member's index. Shares that do not match their hashes are skipped. Only
+// as many valid shares as the threshold requires are used.
 func (r *recovery) seed(dealer int) ([]byte, error) {
 	g, which := r.group, revealed(r.survivors, dealer)
 	var holders Set

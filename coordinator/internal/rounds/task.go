@@ -42,12 +42,12 @@ func IsPreparing(r *state.Round) bool {
 	return r != nil && r.Masks != nil && !r.Over() && r.Masks.Step < stepInput
 }
 
-// KeepsUpdate reports whether a finished round used a node's update in its result. The caller must
-// already know that the round accepted the update. An accepted update is still unused if the round
-// was abandoned or the node's group could not be unmasked.
+// KeepsUpdate reports whether a finished round used a node's update in its result. Call it only for
+// an update that the round accepted. Such an update goes unused if the round was abandoned, or if
+// the sum of the node's group could not be unmasked.
 //
-// Old masked rounds no longer list their nodes. For such a round, KeepsUpdate returns true only if
-// every accepted update was used.
+// The state does not keep the node lists of old masked rounds. For such a round, KeepsUpdate
+// returns true only if every accepted update was used.
 func KeepsUpdate(r *state.Round, node string) bool {
 	if r.Masks != nil && r.Accepted != nil {
 		return r.Counts(node)

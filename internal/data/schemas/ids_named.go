@@ -19,9 +19,9 @@ const MaxNames = 1 << 16
 // named reports whether the column's ids are strings, either listed or hashed.
 func (c *Column) named() bool { return c.Kind == ID && (c.Hashed || len(c.Categories) > 0) }
 
-// OwnerHashes is the default Max of a hashed owner column. Models do not read this column, so its
-// values need not fit in a float32. With a million owners, the probability of any collision is 1 in
-// 2,000.
+// OwnerHashes is the default upper limit (Column.Max) of the hashes in an owner column. Models do
+// not read owner columns, so the hashes need not fit in a float32. With a million owners, the
+// probability of any collision is 1 in 2,000.
 const OwnerHashes = 1e15
 
 // wide reports whether the column holds hashed owner ids and uses the full hash range, up to
@@ -103,9 +103,9 @@ func (c *Column) checkWords() error {
 	return nil
 }
 
-// numbered converts the string ids in a history column to their numbers. (A history column lists
-// ids from earlier rows.) It returns v unchanged if c is not a history column, or if its ids are
-// not strings. Unknown ids are passed to the `unseen` callback; see ReadInputs.
+// numbered converts the string ids in a history column to the numbers that encode them. (A history
+// column lists ids from earlier rows.) It returns v unchanged if c is not a history column with
+// string ids. Unknown ids are passed to the `unseen` callback; see ReadInputs.
 func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) {
 	if !c.gathered() || !s.Columns[s.column(c.Of)].named() {
 		return v, nil
@@ -137,8 +137,8 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	return out, nil
 }
 
-// names splits the value of row k, which is a list or a string, into string ids. It uses the ids
-// listed in the column `of` to recognise ids that contain spaces.
+// names returns the string ids in row k, whose value is a list of ids or a single string. To
+// recognise ids that contain spaces, it looks them up in the id column `of`.
 func (v *Values) names(k int, of *Column) ([]string, error) {
 	var value any = v.text(k)
 	if v.Mixed != nil && v.Mixed[k] != nil {

@@ -8,15 +8,17 @@ import (
 	"choir.example/model/codec"
 )
 
-// Bounded holds statistics with bounded sensitivity for differential privacy: one privacy unit (a
-// row, or all rows of a user) can change them only by a limited amount, which noise can then hide.
-// The sums have the same layout as those of Collect, but count missing values instead of present
-// ones. All sums are in units of 1/boundedGrid.
+// Bounded holds statistics with bounded sensitivity, as differential privacy requires. One privacy
+// unit (a row, or all rows of a user) can change them only by a limited amount, so noise can hide
+// that change.
+//
+// The sums are laid out like the result of Collect, except that they count missing values instead
+// of present ones. All sums are in units of 1/boundedGrid.
 type Bounded struct {
 	Sums []int64
-	// These two subsets of the Sums field are clipped separately. `Moments` covers the sums of
-	// values and the sums of squares. `Shares` covers the counts. Entries outside both subsets are
-	// 0.
+	// `Moments` and `Shares` describe two subsets of `Sums` that are clipped separately. `Moments`
+	// covers the sums of values and the sums of squares. `Shares` covers the counts. All other
+	// entries of `Sums` are 0.
 	Moments, Shares BoundedPart
 }
 
@@ -87,10 +89,14 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 			}
 		}
 	})
-	// Choose the clipping norms. For b.Moments (sums and sums of squares), the norm is well below
-	// the worst case. A larger norm would need more noise, which costs more accuracy than clipping
-	// the few values near the top of their range. For b.Shares (counts), the norm is the worst
-	// case, in which a row contributes 1 per column.
+	// Choose the clipping norms.
+	//
+	// For b.Moments (sums and sums of squares), the norm is well below the largest possible
+	// contribution of a row. A few very large values are therefore clipped. That costs less
+	// accuracy than the extra noise that a larger norm would need.
+	//
+	// For b.Shares (counts), the norm is the largest possible contribution of a row, which is 1 per
+	// column.
 	norm := max(1.5, math.Sqrt(moments)/3)
 	if vectors > 0 { // Each text embedding has unit length, so it adds 1 to the squared norm.
 		norm = math.Sqrt(vectors + min(moments, 1)*norm*norm)
@@ -121,9 +127,10 @@ func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
 	return b
 }
 
-// add adds the sums of one privacy unit (a row, or all rows of a user) to the given subset of
-// b.Sums. It first divides the unit's sums by the scale factor `one`, and clips them to the norm
-// part.Norm. Clipping is done on integers, so the norm bound holds exactly.
+// add adds the contribution of one privacy unit (a row, or all rows of a user) to b.Sums. `part`
+// selects the sums to update. The contribution (`sums`) is first divided by the scale factor `one`,
+// and then clipped to the norm part.Norm. Clipping is done on integers, so the norm bound holds
+// exactly.
 func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
 	q := make([]int32, len(part.Places))
 	for k, at := range part.Places {
@@ -170,9 +177,9 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 	return NewStatistics(s, sums)
 }
 
-// nearestMoments stores a numeric column's noisy sum and sum of squares in `sums`, whose row counts
-// must already be set. Noise can produce values that no real data could have, such as a negative
-// variance. Both values are therefore first clamped to the possible range.
+// nearestMoments stores a numeric column's noisy sum and noisy sum of squares in `sums`. It first
+// clamps both to the range that real data could produce, because noise can imply, for example, a
+// negative variance. The row counts in `sums` must already be set.
 func nearestMoments(sums []int64, sum, squares float64) {
 	const minVariance = minDeviation * minDeviation
 	n := float64(sums[0])

@@ -55,10 +55,10 @@ func (c RandSource) source(purpose string, round uint64) *dp.Source {
 }
 
 const (
-	// momentShare is the fraction of the column statistics' privacy budget that is spent on means
-	// and standard deviations. The rest is spent on category frequencies, which are needed only to
-	// generate synthetic rows. The noise variance of each part is divided by that part's fraction.
-	// Together, the two parts therefore cost as much as one Gaussian mechanism.
+	// momentShare divides the privacy budget for column statistics into two parts. This fraction is
+	// spent on means and standard deviations. The rest is spent on category frequencies, which are
+	// needed only to generate synthetic rows. Each part's noise variance is divided by its
+	// fraction, so both parts together cost as much as a single Gaussian mechanism.
 	momentShare = .8
 )
 
@@ -114,9 +114,9 @@ type Sums struct {
 
 // NewSums returns an empty Sums.
 func NewSums(p fedavg.Privacy, s *schemas.Schema) *Sums {
-	// Switch to the standard input encoding. Other encodings also collect histograms, and the noise
-	// is not calibrated to protect those. The call cannot fail, because every schema supports the
-	// standard encoding.
+	// Switch to the standard input encoding, because the other encodings also collect histograms,
+	// which the noise is not calibrated to protect. The call cannot fail, because every schema
+	// supports the standard encoding.
 	s, _ = s.WithInputs(schemas.InputsStandard)
 	return &Sums{privacy: p, schema: s, bounded: schemas.CollectBounded(s, nil, nil)}
 }
@@ -160,8 +160,8 @@ func SampleUsers(p fedavg.Privacy, round uint64, random RandSource) func() func(
 	}
 }
 
-// CheckEnough returns an error if the node has too few privacy units (rows or users). There must be
-// at least `minimum` units. A training step must also sample at least one unit on average. The
+// CheckEnough returns an error if the node has too few privacy units (rows or users). The node
+// needs at least `minimum` units, and enough for a training step to sample one unit on average. The
 // check uses only the noised count, so the error text is safe to send to the coordinators.
 func (e NoisedStats) CheckEnough(p fedavg.Privacy, minimum int64) error {
 	if want := max(minimum, minUnits(p)); e.Units < want {
@@ -252,9 +252,9 @@ func (e NoisedStats) expectedBatchSize(p fedavg.Privacy, rate float64) float64 {
 	return min(max(sampled, walk/maxNoiseDrift), maxDamping*sampled)
 }
 
-// localNoise returns a function that adds a node's differential privacy noise to a sum of
-// gradients. It is for jobs in which each node adds all of the noise itself. The noise is added on
-// an integer grid, and the second result is the clip norm in units of that grid.
+// localNoise is for jobs in which each node adds all of the differential privacy noise itself. It
+// returns a function that rounds a sum of gradients to an integer grid and adds the noise. The
+// second result is the clip norm, measured in steps of that grid.
 func localNoise(p fedavg.Privacy, parameters int, source *dp.Source) (func([]float32), float64) {
 	step, deviation := p.Clip/clipSteps, int64(math.Ceil(p.NoiseMultiplier*clipSteps))
 	grid := make([]int64, parameters)

@@ -14,7 +14,8 @@ import (
 const versionEdits = 2
 
 // IsAppendOnly reports whether a job's model changes mainly by growing, as a tree ensemble does.
-// Nodes download lossless differences of such a model (see Edits), rather than quantised ones.
+// For such a model, nodes download the changes between versions in a lossless format (see Edits)
+// instead of a quantised one.
 func IsAppendOnly(a *fedavg.Algorithm) bool {
 	_, ok := family.Of(a.Network.Family()).(family.Growing)
 	return ok
@@ -90,8 +91,8 @@ func (e *editor) replace(dropped int, with []byte) {
 	e.out, e.unchanged = append(e.out, with...), 0
 }
 
-// edit applies the next list of edits to a model file, and returns the result as a new file. The
-// result grows by at most the size of that list.
+// edit reads a list of edits from a.rest and applies it to a model file. It returns the result as a
+// new file, which is no longer than the old file and the list together.
 func (a *applier) edit(file []byte) ([]byte, error) {
 	next := make([]byte, 0, len(file)+len(a.rest))
 	for a.rest = a.rest[1:]; ; {

@@ -14,8 +14,8 @@ import (
 // frame defines the layout of the masked updates of one secure aggregation group. It converts each
 // update to integers for masking, and converts the unmasked total back to a fedavg.Sum.
 //
-// The integers' bit widths also allow for members that drop out after the key exchange. Such
-// members have no effect on the resulting sum.
+// The integers are wide enough to hold a sum over all members that may send an update. If a member
+// drops out after the key exchange, it has no effect on the resulting sum.
 type frame struct {
 	round  Round
 	fields []field
@@ -74,9 +74,9 @@ func (f *field) check(offset int, numbers []int64, minN, maxN int64) error {
 	return nil
 }
 
-// sum converts a group's unmasked total to a fedavg.Sum. The first argument lists the weights of
-// the nodes whose updates are in the total. It returns an error if valid updates with those weights
-// could not have produced the total.
+// sum converts a group's unmasked total to a fedavg.Sum. `weights` holds the weight of each node
+// whose update is in the total. An error means that valid updates with those weights could not have
+// produced the total.
 func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
 	r := f.round
 	s := fedavg.NewSum(r.Shape)
@@ -152,9 +152,9 @@ func (f *frame) checkClip(s *fedavg.Sum) error {
 	return nil
 }
 
-// MaskedBytes returns the size of a masked update, excluding its header. The size depends on the
-// aggregation weights that the group's nodes announced. It returns 0 if the weights or `unit` (see
-// secagg.Group.Unit) are invalid.
+// MaskedBytes returns the size of a masked update, excluding its header. `weights` holds the
+// aggregation weights that the group's nodes announced. For `unit`, see secagg.Group.Unit. The
+// result is 0 if either argument is invalid.
 func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64 {
 	f, err := r.frame(unit, weights, evaluates)
 	if err != nil {

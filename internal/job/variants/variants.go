@@ -123,9 +123,9 @@ func (c *Builder) distillation() (cfg compress.DistilConfig, err error) {
 	return cfg, err
 }
 
-// studentSeed returns the random seed for training the student. The seed normally depends on the
-// job's name, but not for a job with 0 rounds. This lets choir model push, which submits such a
-// job, produce the same student as choir model compress.
+// studentSeed returns the random seed for training the student. The seed depends on the job's name,
+// unless the job has 0 rounds. `choir model push` submits such a job, and thus produces the same
+// student as `choir model compress`.
 func studentSeed(spec *choirv1.JobSpec) uint64 {
 	name := spec.Name
 	if spec.Rounds == 0 {

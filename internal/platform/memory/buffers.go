@@ -8,9 +8,9 @@ import (
 	"weak"
 )
 
-// A round makes several copies of its model, one after another, so large buffers are pooled.
-// Allocating fresh memory costs more than the copy itself: the memory is zeroed, is faulted in page
-// by page, and triggers a garbage collection.
+// Large buffers are pooled because a round makes several copies of its model, one after another.
+// Allocating fresh memory for a copy takes longer than the copying: the memory must be zeroed, and
+// it causes page faults and a garbage collection.
 
 const (
 	minPooledBytes = 64 << 10 // smaller buffers are cheap to allocate and are not pooled
@@ -56,12 +56,12 @@ func Make[T byte | float32 | int64](n int) []T {
 func takePooled(n int) (best []byte) {
 	pool.Lock()
 	defer pool.Unlock()
-	// waste is the maximum unused capacity that is accepted. It is limited because callers count
-	// only the n requested bytes against their memory limits.
+	// `waste` is the number of bytes by which a buffer's capacity may exceed n. A limit is needed
+	// because callers count only the n requested bytes against their memory limits.
 	at, waste := -1, n/2
 	if n >= LargeBytes {
-		// For large requests, accept a buffer of up to three times the size. An update's payload
-		// can then reuse the buffer that held the model.
+		// For a large request, accept a buffer of up to 3n bytes. An update's payload can then
+		// reuse the larger buffer that held the model.
 		waste = 2 * min(n, math.MaxInt/2)
 	}
 	for i, p := range pool.all {

@@ -7,13 +7,14 @@ import (
 	"io"
 )
 
-// PageStyle is the style sheet of a report with tables and charts. It sets the colours for Style.
+// PageStyle is the style sheet of a report with tables and charts. It defines the colours that the
+// charts' style sheet ([Style]) uses.
 //
 //go:embed page.css
 var PageStyle string
 
-// Page is the HTML template of a report. The template can call two functions: style returns the
-// style sheet, and draw renders a chart.
+// Page is the HTML template of a report. The template can call two functions: `style` returns the
+// style sheet, and `draw` renders a chart.
 type Page struct{ template *template.Template }
 
 // drawing is a chart of any kind. Its SVG method must escape all text.

@@ -98,8 +98,8 @@ func Problems(n *choirv1.NodeStatus) (out []string) {
 	return out
 }
 
-// Remarks returns a node's [Problems], plus a note for each model that it serves in a smaller
-// variant because it lacks memory.
+// Remarks returns a node's [Problems]. It adds a note for each model whose smaller variant the node
+// serves because it lacks memory.
 func Remarks(n *choirv1.NodeStatus) []string {
 	out := Problems(n)
 	for _, u := range n.Uptake {
@@ -160,8 +160,9 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	}
 	t.reasons[k.reason] = true
 	if k.state == Unknown || k.state == Unused {
-		// These nodes have not reported or do not serve the model. Ignore the release assigned to
-		// them, so that they stay in one group even if a canary assigns them different releases.
+		// The node has not reported its state, or does not serve the model. Ignore its assigned
+		// release. Otherwise a canary, which only some nodes receive, would split such nodes into
+		// separate groups.
 		k.due = 0
 	}
 	g := t.groups[k]
@@ -179,7 +180,7 @@ func (t *tally) add(n *choirv1.NodeStatus, u *choirv1.Uptake) {
 	}
 }
 
-// Names joins the names of a group's first nodes, and appends the number of remaining nodes.
+// Names formats the names of a group's nodes, as in "north, south and 3 more".
 func Names(g *choirv1.UptakeGroup) string {
 	names := strings.Join(g.Names, ", ")
 	if more := int(g.Nodes) - len(g.Names); more > 0 {

@@ -21,8 +21,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Config describes the audit log to generate. Each job starts on a new day, unless there are too
-// many jobs for the five-year validity of the coordinator's certificate.
+// Config describes the audit log to generate. Each job normally starts on a new day. Jobs share
+// days if they would otherwise outlast the coordinator's certificate, which is valid for five
+// years.
 type Config struct {
 	Nodes, Jobs  int
 	Rounds       int // training rounds per job

@@ -8,9 +8,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// query is a row to predict. For a recommender it also holds the customer's earlier purchases.
-// These include purchases from earlier in the same period, although the node has not imported them
-// yet. A real checkout system would already have a record of them.
+// query is a row to predict. For a recommender, it also holds the customer's earlier purchases.
+// These include purchases that the node has not imported yet, because a real checkout system would
+// already know about them.
 type query struct {
 	Row
 	customer *customer // nil unless the label is an item

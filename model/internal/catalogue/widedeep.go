@@ -61,9 +61,9 @@ func (b *builder) wideDeep(s *schemas.Schema, hidden []int, outputs int) {
 			b.add(nn.LayerSpec{Name: name, Kind: "dense", From: from, Units: units, Activation: "relu"})
 			from = []string{name}
 		}
-		// For regression, connect only the embeddings directly to the output layer. Squared error
-		// has more curvature than cross entropy, so SGD would overshoot if many correlated numeric
-		// inputs were connected directly too.
+		// For regression, only the embeddings bypass the hidden layers. If many correlated numeric
+		// inputs also fed the output layer directly, SGD would overshoot, because squared error has
+		// more curvature than cross entropy.
 		if s != nil && s.LabelColumn().Kind == schemas.Numeric {
 			wide = tables
 		}

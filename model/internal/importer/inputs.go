@@ -32,8 +32,8 @@ func (b *builder) bindInputs() error {
 	}
 	named := strangers == nil
 	if named && len(inputs) == 1 && b.widthAt(0, inputs[0]) == width {
-		// The only input is as wide as the whole row, so its name matches a column only by
-		// coincidence. Bind it by position instead.
+		// The graph has a single input, which is as wide as the whole row. If a column has the same
+		// name, that is a coincidence. Match the input to the row by position instead of by name.
 		named = false
 	}
 	next := 0
@@ -128,9 +128,9 @@ func (b *builder) batchAxis(in onnxfile.Value) (axis int, err error) {
 	return 0, nil
 }
 
-// shapeOf checks that an input's declared shape fits the values that a row supplies. `declared` is
-// the shape without the batch axis, and `width` is the number of values. The result is the shape in
-// the row's memory order, or nil if the declared shape does not fit.
+// shapeOf checks that a graph input's declared shape matches the values that the input reads from a
+// row. `declared` is the shape without the batch axis, and `width` is the number of values. It
+// returns the shape with its axes ordered as the row stores them, or nil if there is no match.
 func (b *builder) shapeOf(declared []int, width int) (shape []int, channelsFirst bool) {
 	fits := func(shape ...int) bool {
 		return size(shape) == width && slices.EqualFunc(declared, shape, func(want, have int) bool {

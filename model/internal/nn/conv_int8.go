@@ -35,7 +35,8 @@ func (c *conv) int8(ts []flat.Int8Tensor) int8Layer {
 // imageSize returns the number of values in one input image.
 func (c *convInt8) imageSize() int { return c.height * c.width * c.channels }
 
-// paddedSize returns the number of values in one group's channels of a padded image.
+// paddedSize returns the number of values in a padded image, counting only the channels of one
+// convolution group.
 func (c *convInt8) paddedSize() int {
 	return (c.height + 2*c.padding) * (c.width + 2*c.padding) * (c.channels / c.groups)
 }
@@ -48,8 +49,8 @@ func (c *convInt8) band() int {
 	return min(c.rows*c.columns, max(1<<14/stride, min(64, 1<<19/stride))&^3)
 }
 
-// work returns the number of temporary floats: one quantisation scale for each window in a matrix
-// product.
+// work returns the number of temporary floats that the layer needs. There is one, a quantisation
+// scale, for each image patch that a matrix product processes.
 func (c *convInt8) work(int) int { return c.band() }
 
 func (c *convInt8) intWork(int) (bytes, words int) {
@@ -109,8 +110,9 @@ func (c *convInt8) pad(dst, image []int8, group int) {
 	}
 }
 
-// windows fills dst with the windows of a padded image, one per matrix row. It starts from the
-// window with the given index.
+// windows copies image patches (windows) from a padded image to the matrix dst, one per row. A
+// window is the patch that the kernel covers at one output position. `first` is the index of the
+// first window to copy.
 func (c *convInt8) windows(dst, padded []int8, first int) {
 	seen, stride := c.channels/c.groups, c.groupWeights[0].stride()
 	run, line := c.kernel*seen, (c.width+2*c.padding)*seen

@@ -32,7 +32,8 @@ func (m multiply) output() []int { return m.shape }
 func (m multiply) flops() int64  { return int64(m.values) }
 func (m multiply) work(int) int  { return m.values }
 
-// broadcast returns an example's second input in the shape of the first.
+// broadcast returns the layer's second input for one example, repeated to match the shape of the
+// first input.
 func (m multiply) broadcast(p *pass, example int) []float32 {
 	factors := p.in[1][example*m.factors:][:m.factors]
 	if m.factors == m.values {

@@ -5,8 +5,8 @@ type Node struct {
 	Values      []float32 // a leaf's outputs; a leaf uses no other field
 	Left, Right *Node
 	Input       int
-	// For an ordered input, a row goes right if its bin is above Threshold, or if the value is
-	// missing and MissingRight is true.
+	// Threshold applies to an input whose bins are ordered. A row goes right if its bin is above
+	// Threshold. A row with a missing value goes right if MissingRight is true.
 	Threshold    int
 	MissingRight bool
 	Set          []byte // for an unordered input: Set[bin] is 1 if rows in that bin go right

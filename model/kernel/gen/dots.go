@@ -7,9 +7,9 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// tilesNT emits the kernels that compute the matrix product A·Bᵀ when A has few rows, and a table
-// of those kernels. It does so only for AVX2. The AVX-512 code transposes A instead, because its
-// masked operations are cheap.
+// tilesNT emits the kernels that compute the matrix product A·Bᵀ when A has few rows. It also emits
+// a table that lists those kernels. They are needed only for AVX2. The AVX-512 code transposes A
+// instead, because masked operations are cheap on AVX-512.
 func (g *generator) tilesNT() {
 	if g.wide() {
 		return

@@ -28,8 +28,9 @@ const tileInt8Signature = "func(dst *int32, dstStride int, a *int8, aRow int, pa
 	"panelStride int, k, count int)"
 
 // tileVNNI emits the AVX-512 kernel that computes one block (tile) of an int8 matrix product. The
-// kernel's strides are in bytes, and its argument k is the number of groups of four inputs. If the
-// tile is narrower than a vector, the argument `count` gives its number of columns.
+// kernel takes its strides in bytes. It reads inputs four at a time, and its argument `k` is the
+// number of such reads. If the tile is narrower than a vector, the argument `count` gives the
+// tile's number of columns.
 func (g *generator) tileVNNI(t tile) {
 	g.begin(t.name()+"Int8", tileInt8Signature,
 		fmt.Sprintf("computes %d rows of %d vectors.", t.rows, t.vectors))

@@ -15,18 +15,18 @@ type Spent struct {
 	Delta   float64       `json:"delta"`
 	Jobs    int           `json:"jobs"`
 	Policy  policy.Policy `json:"policy"`
-	// Unprotected and OtherUnit count the jobs that Epsilon does not cover. Unprotected counts the
-	// non-private jobs in which the node is known to have participated. OtherUnit counts the
-	// private jobs whose privacy unit may differ from the policy's. For example, a job may protect
-	// single rows when the policy requires whole users to be protected.
+	// These two fields count the jobs that the Epsilon field does not cover. `Unprotected` counts
+	// the non-private jobs in which the node is known to have participated. `OtherUnit` counts the
+	// private jobs that may protect a different privacy unit than the node's policy requires, such
+	// as single rows instead of whole users.
 	Unprotected int `json:"unprotected_jobs"`
 	OtherUnit   int `json:"other_unit_jobs"`
 	// Queries is the number of queries to which the node is known to have responded without noise.
 	// Epsilon does not cover them.
 	Queries int `json:"queries,omitempty"`
-	// HonestPeers is the epsilon assuming that pinned peers are honest. It is set only if the node
-	// owner has agreed to rely on those peers' noise and the result is lower than Epsilon.
-	// Otherwise it is 0.
+	// HonestPeers is the epsilon that holds if the node's pinned peers are honest. It is 0 if the
+	// node owner has not agreed to rely on those peers' noise, or if it would be no lower than
+	// Epsilon.
 	HonestPeers float64 `json:"epsilon_honest_peers,omitempty"`
 	// Days breaks down the spent budget by the day on which rows arrived. It is nil unless some job
 	// read only a window of recent days. If Days is set, Epsilon is the highest epsilon of any day.
@@ -39,9 +39,9 @@ type Spent struct {
 // SpentDays breaks down the spent budget by the day on which rows first reached the node.
 type SpentDays struct {
 	Periods []SpentPeriod `json:"periods"` // oldest first; never empty
-	// NewRows is the epsilon that counts as already spent when a new row arrives. It comes from the
-	// jobs that are not limited to a window of recent days, because those jobs are charged to all
-	// rows.
+	// NewRows is the epsilon that a new row has already spent when it arrives. It comes from jobs
+	// that read all rows instead of only those of recent days. The privacy cost of such a job
+	// counts against every row, including future ones.
 	NewRows float64 `json:"epsilon_of_new_rows"`
 }
 
@@ -103,8 +103,9 @@ func (b ledgerState) countJobs() int {
 	return len(union(names, nil))
 }
 
-// queryPrefix distinguishes queries from jobs in the ledger's list of jobs that received updates
-// without noise. A prefixed name never equals a job name, because job names contain no spaces.
+// queryPrefix marks the names of queries. The ledger keeps one list of the jobs and queries to
+// which the node has responded without noise. A prefixed name never equals a job name, because job
+// names contain no spaces.
 const queryPrefix = "query "
 
 // unprotected returns the jobs to which the node has sent updates without noise.

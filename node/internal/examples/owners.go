@@ -21,19 +21,19 @@ type ownerReader struct {
 	offset      int      // offset of the owner column in a row
 	hashes      []uint64 // hashes holds the hash of the row owner's id for each row in the buffer w.
 	mine        []bool
-	// share is the fraction of all row owners that each batch tries to load. A batch selects its
-	// owners by hashing their ids, and covers this fraction of the possible hashes.
+	// `share` is the fraction of all row owners that each batch tries to load. Owners are selected
+	// by the hash of their id, so a batch covers this fraction of the hash range.
 	share float64
 
 	// pick selects the owners to read. If it is nil, all owners are read.
 	pick func(owner uint64) bool
-	// truncate is true if excess rows are dropped when one owner has more rows than the buffer
-	// holds. If it is false, the buffer is enlarged instead, which fails if there is not enough
-	// memory.
+	// `truncate` decides what happens if one owner has more rows than the buffer can hold. If it is
+	// true, the rows that do not fit are dropped. If it is false, the buffer is enlarged, which
+	// fails if there is not enough memory.
 	truncate bool
 
-	// The seed is mixed into the hash of each row owner's id. `from` is the lowest such hash in the
-	// next batch of owners.
+	// `seed` is mixed into the hash of each row owner's id. Owners are read in batches, in order of
+	// their hashes, and the next batch starts at the hash `from`.
 	seed, from uint64
 	done       bool
 }
@@ -64,9 +64,9 @@ func (s *rows) histories() (*ownerReader, error) {
 	return s.byOwner(place, maxRows, float64(all)), nil
 }
 
-// checkRows decides whether n rows may be loaded at once although they exceed the usual memory
-// limit. It returns nil if the node owner has set no memory budget and the machine has enough
-// memory. Otherwise it returns an error.
+// checkRows is called when n rows must be loaded at once but exceed the usual memory limit. It
+// allows this only if the node owner has set no memory budget and the machine has enough memory.
+// Otherwise it returns an error.
 func (s *rows) checkRows(what string, n int, otherwise string) error {
 	b, need := s.pool.budget, int64(n)*(s.rowBytes()+ownerRowBytes)
 	if fits, _ := memory.Fits(need); fits && !b.Explicit {
@@ -148,10 +148,10 @@ func (o *ownerReader) widen(n int) error {
 }
 
 // narrow frees space in a full buffer so that another row can be added. h is the hash of that row's
-// owner, and `to` is the highest owner hash that the current batch covers.
+// owner. `to` is the highest owner hash that the current batch covers.
 //
-// It defers the owners with the highest hashes to the next batch, and returns the new value of
-// `to`. If all rows have the same owner, nothing can be deferred, and `to` is unchanged.
+// narrow lowers that limit and returns the new limit. Owners with higher hashes are deferred to the
+// next batch. If all rows have the same owner, nothing can be deferred, and the limit is unchanged.
 func (o *ownerReader) narrow(h, to uint64) uint64 {
 	bottom, top := min(h, o.hashes[0]), max(h, o.hashes[0])
 	if !o.singleOwner {
@@ -183,9 +183,9 @@ func (o *ownerReader) narrow(h, to uint64) uint64 {
 	return to
 }
 
-// gathered computes the item history columns of the buffered rows. It returns the selected rows,
-// omitting those that were loaded only to build the histories. This modifies the buffer, so call
-// fill before using it again.
+// gathered computes the item history columns of the buffered rows, and returns those rows. It omits
+// rows that were loaded only to build the histories. It modifies the buffer, so call o.fill before
+// using the buffer again.
 func (o *ownerReader) gathered() []schemas.Row {
 	all := o.w.rows
 	o.schema.Gather(all)
@@ -204,7 +204,7 @@ func ownerID(value float64, number uint64) uint64 {
 	switch {
 	case math.IsNaN(value):
 		return 0x7ff8<<48 | number
-	case value == 0: // +0 and -0 have different bits, but are the same owner.
+	case value == 0: // +0 and -0 have different bits, but identify the same owner.
 		return 0
 	}
 	return math.Float64bits(value)

@@ -68,8 +68,8 @@ func GoodAndBadModel(t *testing.T) (good, bad *model.Model) {
 	return good, bad
 }
 
-// Customers creates a table with one row per element of `hours`. The element is the row's age in
-// hours. The rows belong to the customers 1, 2, and so on.
+// Customers creates a table with one row per customer. Row i belongs to customer i+1, and its age
+// in hours is hours[i].
 func Customers(t *testing.T, tables *store.Tables, hours ...time.Duration) *store.Store {
 	t.Helper()
 	table, err := tables.SetSchema("", nodetest.ParseSchema(t, `{"name":"c","unit":"row",

@@ -53,11 +53,11 @@ func (a *Adapter) Load() {
 			a.load(used)
 		}
 	}
-	_ = a.Prune() // Prune logs its error
+	_ = a.Prune() // Prune has already logged any error
 }
 
-// load loads the saved personal model of one release. It skips a file that is damaged or whose key
-// was destroyed, in which case the model is retrained.
+// load loads the saved personal model of one release. It skips the file if the file is damaged or
+// its encryption key was destroyed. The model is then retrained.
 func (a *Adapter) load(used inference.ModelInUse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -90,7 +90,7 @@ func (a *Adapter) save(e *entry) error {
 	return file.WriteJSON(e.savedModel)
 }
 
-// destroyOthers destroys every personal model file that does not belong to a model in entries.
+// destroyOthers destroys all personal model files, except those of the models in `entries`.
 func (a *Adapter) destroyOthers(entries map[string]*entry) (err error) {
 	kept := map[string]bool{}
 	for name, e := range entries {

@@ -23,8 +23,8 @@ type guard interface {
 	admit(w *Trainer, job *Spec) error
 	// checkCount returns an error if a job requires more rows than the node has.
 	checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error
-	// checkRows returns an error if the node's current rows rule out every round of a job, rather
-	// than only some kinds of round.
+	// checkRows returns an error if the node lacks the rows to participate in any round of a job.
+	// It returns nil if the rows are enough for at least one kind of round.
 	checkRows(w *Trainer, of Requirements) error
 	// publicDifference takes a description of how the node's schema differs from a job's, and
 	// returns the text that may be sent to the coordinators. If the node's rows are protected, that
@@ -33,8 +33,8 @@ type guard interface {
 	// statePrefix returns the prefix with which a job's saved strategy state must start.
 	statePrefix(job *Spec) []byte
 	compute(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error)
-	// settle is called after local training, and receives the training error, if any. For a private
-	// job, it charges the privacy budget before the node reveals whether training succeeded. It
+	// settle is called after local training. `outcome` is the training error, or nil. For a private
+	// job, settle spends the privacy budget before the node reveals whether training succeeded. It
 	// returns the error that the node may report.
 	settle(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error) error
 }
@@ -79,9 +79,9 @@ func (plainGuard) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) erro
 	return err
 }
 
-// checkRows returns an error if the node has neither training nor validation rows. Validation rows
-// alone are enough: such a node participates in evaluation rounds and declines the job's other
-// rounds one by one.
+// checkRows returns an error if the node has neither training nor validation rows. A node with only
+// validation rows passes the check. It participates in the job's evaluation rounds, and declines
+// each of the other rounds.
 func (plainGuard) checkRows(w *Trainer, of Requirements) error {
 	for _, part := range []store.Part{store.Train, store.Validation} {
 		if n, err := w.countRows(of.schema, part); err != nil || n > 0 {

@@ -13,9 +13,9 @@ import (
 const labelMetricOnlyNote = "choir: the quality gates will check only the metric and will not " +
 	"compare predictions, because the coordinators use protocol version %d; upgrade all coordinators\n"
 
-// negotiateGates turns off gate_answers, which makes the quality gates compare predictions, if the
-// coordinators are too old to support it. It does nothing if the job file sets that key. Older
-// nodes need no fallback: they skip the comparison of predictions.
+// negotiateGates turns off the gate_answers setting if the coordinators are too old to support it.
+// That setting makes the quality gates compare predictions. It is left unchanged if the job file
+// sets it explicitly. Old nodes need no such fallback, because they skip the comparison.
 func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr io.Writer) error {
 	if !s.Spec.GateAnswers || s.file.GateAnswers != nil {
 		return nil
@@ -28,9 +28,9 @@ func (s *Submission) negotiateGates(ctx context.Context, to Federation, stderr i
 	return err
 }
 
-// NegotiateGates turns off gate_answers, which makes the quality gates compare predictions, if the
-// coordinators are too old to support it. It then prints a note. Such coordinators also do not
-// support "--student none", so NegotiateGates returns an error if that flag is set.
+// NegotiateGates adapts a pushed model's job to coordinators that are too old to compare
+// predictions in quality gates. It turns off that comparison (the gate_answers setting) and prints
+// a note. Such coordinators do not support "--student none" either, so that flag causes an error.
 func (p *Pushed) NegotiateGates(ctx context.Context, to Federation) error {
 	fleet, err := to.NodesBelowProtocol(ctx, protocol.PredictionGates.Version())
 	if err != nil || protocol.PredictionGates.In(fleet.Protocol) {

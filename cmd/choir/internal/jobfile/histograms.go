@@ -43,13 +43,14 @@ func isCoarse(spec *choirv1.JobSpec) bool {
 	return err == nil && settings.Compression.Histograms == family.CoarseHistograms
 }
 
-// keepHistograms makes a job update keep the existing job's choice between exact and coarse
-// histograms for tree models. The choice is not kept if the job file sets another value or disables
-// the adaptive codec. `present` is the existing job's specification.
+// keepHistograms is called when a job is updated. It preserves the job's choice between exact and
+// coarse histograms for tree models. The job file can override that choice by setting
+// compression.histograms or by disabling the adaptive codec. `present` is the existing job's
+// specification.
 func (s *Submission) keepHistograms(present *choirv1.JobSpec) {
 	s.coarseMayBeDefault = isCoarse(present)
-	// Coarse histograms are the default only for jobs with the adaptive codec. Set them explicitly,
-	// so that the job keeps them even if it does not use that codec.
+	// Request coarse histograms explicitly. Otherwise the job would lose them if it does not use
+	// the adaptive codec, because they are the default only with that codec.
 	if s.coarseMayBeDefault && isCoarse(s.Spec) && !s.setsCompression() {
 		s.file.Compression.Histograms = family.CoarseHistograms
 	}

@@ -131,7 +131,7 @@ func compress(set []byte, path string, limit int) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// withinCompressionRatio reports whether a coordinator can decompress the whole set without
+// withinCompressionRatio reports whether a coordinator can decompress a whole data set without
 // exceeding maxCompressionRatio.
 func withinCompressionRatio(set []byte) bool {
 	plain, err := readers.Decompress(bytes.NewReader(set))

@@ -59,11 +59,13 @@ func (s *Submission) unsupportedJobReason(
 	return unsupportedReason(ctx, to, f, s.file.Protocol, lack, otherFix)
 }
 
-// unsupportedReason returns the reason why a job or release cannot use a protocol feature, and how
-// to fix it. It returns "" if the feature can be used.
+// unsupportedReason explains why a job or release cannot use a protocol feature, and how to fix
+// that. It returns "" if the feature can be used.
 //
-// `named` is the protocol version that the job file sets, or 0. `lack` is the feature's name in the
-// message, such as "time zones". `otherFix` is text to append to the advice to upgrade older nodes.
+//   - `named` is the protocol version that the job file sets, or 0.
+//   - `lack` is the feature's name, such as "time zones".
+//   - `otherFix` is an alternative to upgrading. It is appended to the message if some nodes are
+//     too old.
 func unsupportedReason(
 	ctx context.Context, to Federation, f protocol.Feature, named uint32, lack, otherFix string,
 ) (string, error) {

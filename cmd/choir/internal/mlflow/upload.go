@@ -12,8 +12,8 @@ import (
 // idTag is the tag that later commands use to find an existing run.
 const idTag = "choir.id"
 
-// Limits on the number of entries per request. MLflow accepts 100 parameters and tags, and 1,000
-// entries in total.
+// Limits on the number of entries per request. MLflow accepts 1,000 entries, of which 100 may be
+// parameters and tags.
 const (
 	maxParamsAndTags = 100
 	maxMetrics       = 900

@@ -119,9 +119,10 @@ func (e *Embedded) End() (validate.Skipped, error) {
 	return e.skipped, e.err
 }
 
-// WithImage replaces image paths in a list of KEY=VALUE arguments with the image data. An entry is
-// treated as an image path if it has no key, or if its key is the name of the model's image input
-// (input). If shape is not nil, the image is resized to that shape to keep the request small.
+// WithImage replaces image paths in a list of KEY=VALUE arguments with the image data. `input` is
+// the name of the model's image input. An argument is treated as an image path if its key is that
+// name, or if it has no key. If `shape` is not nil, the image is resized to that shape to keep the
+// request small.
 func WithImage(values []string, input string, shape []int) ([]string, error) {
 	values = slices.Clone(values)
 	for i, text := range values {

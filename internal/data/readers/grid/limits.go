@@ -58,9 +58,9 @@ type Gzip struct {
 	own      bool
 }
 
-// NewGzip returns a reader that decompresses r. It first decompresses the bytes that r has
-// buffered, as a test, so that it can reject a decompression bomb before any row is read. If `own`
-// is true, the file is trusted and no size limit applies.
+// NewGzip returns a reader that decompresses r. If `own` is true, the file is trusted and no size
+// limit applies. Otherwise, NewGzip first tries decompressing the bytes that r has already
+// buffered. This lets it reject a decompression bomb before any row is read.
 func NewGzip(r *bufio.Reader, own bool) (*Gzip, error) {
 	if own {
 		return newGzip(r, true)

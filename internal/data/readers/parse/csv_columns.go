@@ -45,9 +45,9 @@ func schemaName(name string, s *schemas.Schema) string {
 	return ""
 }
 
-// matchHeader fills f.columns with the schema column index of each header field. The index is -1
-// for ignored fields, for the field that holds the whole image, and for unnamed fields, whose cells
-// must be empty.
+// matchHeader matches each header field to a schema column, and stores the column's index in
+// f.columns. It stores -1 for an ignored field, for a field that holds a whole image, and for an
+// unnamed field.
 func (f *tableReader) matchHeader(header []string) (err error) {
 	s := f.schema
 	f.columns = make([]int, len(header))

@@ -10,25 +10,27 @@ import (
 // sideNotes tracks cells to the right of a table that have no column name, such as remarks typed
 // next to the table. These cells are ignored and reported in a warning.
 type sideNotes struct {
-	// from is the index of the first field to the right of the table. That field and later ones may
-	// hold side notes, such as typed remarks. The value 0 means that side notes are not allowed.
+	// `from` is the index of the first field to the right of the table. That field and later ones
+	// may hold side notes, such as typed remarks. If `from` is 0, side notes are not allowed.
 	from int
-	// last records what the cells in the table's last column normally look like. It is the set of
-	// their shapes (see shapeOfCell), taken from rows that have nothing to the right of the table.
+	// `last` describes what the cells in the table's last column normally look like. It holds the
+	// results of shapeOfCell for those cells. Rows with cells to the right of the table are left
+	// out.
 	last map[string]bool
-	// uncounted is the index of the first field that may not hold row numbers, or 0 if all fields
-	// may. Before that index, a column without a name is accepted if it holds row numbers.
+	// A column without a name is accepted if it holds row numbers and its index is less than
+	// `uncounted`. If `uncounted` is 0, such a column is accepted at any index.
 	uncounted   int
 	cells       int
-	line, field int // position of the first note
+	line, field int // position of the first ignored cell
 }
 
-// expectNotes finds the right edge of the table, beyond which cells are treated as remarks and
-// ignored. The table ends at the last column that has a name or is filled in most rows.
+// expectNotes finds the right edge of the table. Cells beyond that edge are treated as remarks and
+// ignored.
 //
-// A mostly filled column without a name counts as data if it is directly next to the table. It
-// shows that the header lacks a name. Ignoring that column would be unsafe, because the missing
-// name may belong to an earlier column.
+// The table ends at its last named column, unless the next columns are filled in most rows. Such
+// columns count as part of the table, because they suggest that a name is missing from the header.
+// Ignoring them would be unsafe: if the missing name belongs to an earlier column, the later names
+// are misaligned.
 func (t *Table) expectNotes(rows [][]string) {
 	from := len(t.Header)
 	for from > 0 && t.Header[from-1] == "" {
@@ -47,8 +49,9 @@ func (t *Table) expectNotes(rows [][]string) {
 		}
 	}
 	t.notes = sideNotes{from: from, last: map[string]bool{}, uncounted: from}
-	// With fewer than three rows, values that were shifted into an unnamed column could look like
-	// row numbers. So do not accept a column of row numbers to the right of the named columns.
+	// An unnamed column is normally accepted if it holds row numbers. With fewer than three rows,
+	// values shifted there by mistake could look like row numbers. In that case, do not accept such
+	// a column to the right of the named columns.
 	if len(rows) < 3 {
 		t.notes.uncounted = named
 	}
@@ -88,8 +91,8 @@ func (t *Table) mayHaveMoved(fields []string) bool {
 		(beside == "" || n.last[beside] || last != "" && !n.last[last])
 }
 
-// dropNotes clears the cells of a row that lie to the right of the table. It keeps them if they may
-// be real values that an unquoted separator has shifted to the right.
+// dropNotes clears the cells of a row that lie to the right of the table's last column. It keeps
+// those cells if they may be real values, shifted there by an unquoted separator.
 func (t *Table) dropNotes(fields []string) {
 	n := &t.notes
 	if n.from == 0 || n.from >= len(fields) || t.typed == nil && t.mayHaveMoved(fields) {

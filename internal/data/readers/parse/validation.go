@@ -91,9 +91,9 @@ func (t *Table) expectTotals(config Parser) {
 	}
 }
 
-// CheckHeader checks that the header is plausible, for use when there is no schema to match it
-// against. If skipBad is true, a second header row is treated as an invalid row, as it is in an
-// import.
+// CheckHeader checks that the header is plausible. Use it when there is no schema to match the
+// header against. If skipBad is true, a second header row is left out of the check, because an
+// import would skip that row as invalid.
 func (t *Table) CheckHeader(skipBad bool) error {
 	if t.typed != nil && t.typed.Columns != nil { // Parquet files always have column names
 		return nil
@@ -147,8 +147,8 @@ func (t *Table) checkRepeatedHeader(fields []string) error {
 		"files one at a time")
 }
 
-// addHeaderHint extends an error in the first row with a hint if that row looks like a second
-// header row.
+// addHeaderHint adds a hint to err if the error is in the first data row and that row looks like a
+// second header row.
 func (t *Table) addHeaderHint(err error) error {
 	if err == nil || t.Line != t.first || !validate.HasSecondHeaderRow(t.Header, t.sample) {
 		return err

@@ -118,8 +118,8 @@ func (tx *Tx) PutValue(name string, b []byte) (err error) {
 			maxValue)
 	}
 	v := &value{name: name, id: tx.db.lastBlob.Add(1)}
-	// Store a small value inline instead of in a separate blob. Also store every row layout inline,
-	// whatever its size, because any block may need that layout to be decoded.
+	// Store a small value inline instead of in a separate blob. A value that describes a row layout
+	// is stored inline whatever its size, because decoding any block of rows may require it.
 	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) {
 		v.inline = bytes.Clone(b)
 	} else if v.body, err = tx.stage(b); err != nil {

@@ -33,8 +33,8 @@ type Importer struct {
 	batchHistory batchHistory
 }
 
-// New returns an Importer for a table. The served callback, which may be nil, returns the schemas
-// of the releases that the node serves. A new table takes its time zone from those schemas.
+// New returns an Importer for a table. `served` is an optional callback that returns the schemas of
+// the releases that the node serves. A new table takes its time zone from those schemas.
 func New(t *table.Table, served func() []*schemas.Schema) *Importer {
 	return &Importer{table: t, served: served}
 }

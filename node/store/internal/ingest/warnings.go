@@ -15,10 +15,12 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// splitWarnings separates an import's validation warnings with the predicate `matches`. It returns
-// the texts and codes of the non-matching warnings, and then the codes of the matching ones.
-// `numbers` holds the table's numeric columns, which are needed to decode warnings that were stored
-// as text only.
+// splitWarnings divides an import's validation warnings according to the predicate `matches`. The
+// results `texts` and `codes` hold the warnings that do not match, in text and in structured form.
+// The result `matched` holds the others.
+//
+// `numbers` holds the table's numeric columns. They are needed to decode warnings that were stored
+// only as text.
 func splitWarnings(
 	r *engine.ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
@@ -71,9 +73,9 @@ func mergeNotes(old, later validate.Notes) validate.Notes {
 	return all
 }
 
-// confirmStoredWarnings clears old warnings that the scale of a column's values changed suddenly. A
-// warning is cleared if the new rows confirm the change. `review` is the result of validating the
-// new rows.
+// confirmStoredWarnings clears the stored warnings that new rows have shown to be unnecessary.
+// These are warnings about a sudden change in the scale of a column's values, which the new rows
+// confirm. `review` is the result of validating the new rows.
 func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	for _, r := range tx.Imports() {
 		if len(r.Warnings) == 0 {
@@ -118,9 +120,9 @@ func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
 		d.Hint = ""
 		kept, codes = append(kept, d.Text(src.Name)), append(codes, d.ID())
 		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
-			// The new warning replaces a recent one about the same problem in this column. Carry
-			// over its counts, because the values that were flagged in earlier batches still need
-			// correcting.
+			// The column may already have a recent warning about the same problem, which the new
+			// warning replaces. Keep the old warning's counts, because the values that it flagged
+			// still need correcting.
 			if hasRecentWarnings(r, now) && old.Small == p.Small {
 				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
 			}
@@ -166,9 +168,10 @@ func (im *Importer) Warnings() (all []string) {
 	return all
 }
 
-// confirms reports whether a resent batch should clear the validation warnings of its import. This
-// requires the AsIs option, with which the user confirms that the values are correct. The result is
-// false if the import has lost rows to damage, because those rows must be restored first.
+// confirms reports whether a batch that was sent again should clear the validation warnings of its
+// import. The batch must have the AsIs option, with which the user confirms that the values are
+// correct. The result is false if damage has destroyed some of the import's rows, because those
+// rows must be restored first.
 func (b *batchWriter) confirms(tx *table.Tx) bool {
 	r := b.findImport(tx)
 	return b.src.CSV.AsIs && r != nil && len(r.Warnings) > 0 && r.Lost == 0
@@ -187,8 +190,8 @@ func (b *batchWriter) confirm(tx *table.Tx) error {
 	return nil
 }
 
-// saveWarnings stores the results of a batch's validation in its import, and caches the batch's
-// last values for validating the next batch.
+// saveWarnings stores a batch's validation results in the batch's import record. It also caches the
+// batch's last values, which are used to validate the next batch.
 func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	review, m := b.src.CSV.Review, b.history
 	m.mu.Lock()
@@ -224,8 +227,8 @@ func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	m.recent, m.left = recent, m.left-len(b.After)
 }
 
-// corrections is a tracker for the rows that a transaction replaces with corrected versions. It
-// clears the validation warnings about those rows.
+// corrections is a type that tracks the rows that a transaction replaces with corrected versions.
+// It clears the validation warnings about those rows.
 type corrections struct {
 	tx     *table.Tx
 	warned []string       // IDs of imports with active warnings about numbers, newest first
@@ -246,12 +249,12 @@ func newCorrections(tx *table.Tx) corrections {
 }
 
 // observe records that a row was replaced. `place` is the position of the row's block. If the new
-// row corrects a value that caused a validation warning, observe counts the correction towards
-// clearing that warning.
+// row corrects a value that caused a validation warning, the correction counts towards clearing
+// that warning.
 //
-// Several imports may have a matching warning. observe prefers the import that holds the row, and
-// otherwise uses the newest one. The warning can belong to another import if a later file overwrote
-// the row with the wrong value.
+// If several imports have a matching warning, observe prefers the import that holds the row, and
+// otherwise uses the newest one. A different import can have the warning if its file overwrote the
+// row with the wrong value.
 func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {

@@ -38,9 +38,9 @@ type Owned struct {
 	// ReleasesUnknown holds the reason.
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
-	// DoubtfulReleases lists further releases that may be copies of a model that was trained on the
-	// owner's rows. Whether they are copies cannot be checked, because the audit log does not
-	// record that model's weights.
+	// DoubtfulReleases lists other releases that may also have been trained on the owner's rows.
+	// Each may be a copy of a model that used those rows. This cannot be checked, because the audit
+	// log does not record the original model's weights.
 	DoubtfulReleases []OwnedRelease `json:"doubtful_releases,omitempty"`
 	// Jobs lists the jobs for which the coordinators still store intermediate models (from
 	// individual rounds) that were trained on the owner's rows.
@@ -95,10 +95,11 @@ type OwnedRow struct {
 // Tombstone describes which rows of an erased row owner are blocked from being stored again.
 type Tombstone struct {
 	Erased time.Time `json:"erased"`
-	// Unfinished is true if some rows are not destroyed yet. Until they are, all of the owner's
-	// rows are blocked.
-	Unfinished bool      `json:"unfinished,omitempty"`
-	Until      time.Time `json:"until,omitzero"` // rows up to this time are blocked; zero means none
+	// Unfinished is true if the erasure has not yet destroyed all of the owner's rows. Until it
+	// has, no row of this owner can be stored.
+	Unfinished bool `json:"unfinished,omitempty"`
+	// rows dated up to this time are blocked; zero if unset
+	Until time.Time `json:"until,omitzero"`
 	// true if the owner's rows that have no timestamp are blocked
 	Undated bool `json:"undated"`
 	// UntilZoneless is the cut-off time for rows whose timestamps have no time zone and may be
@@ -149,8 +150,8 @@ func collidingOwners(schema *schemas.Schema) []schemas.Column {
 }
 
 // CheckOwners returns an error if an owner column has such a small hash range that different
-// customers may share a hash. An erasure could not distinguish those customers. The column is
-// accepted, however, if the table's current schema (`held`) already has it. That schema may be nil.
+// customers may share a hash. An erasure could not distinguish those customers. `held` is the
+// table's current schema, or nil. A column that already has this problem in `held` is accepted.
 func CheckOwners(schema, held *schemas.Schema) error {
 	var had []schemas.Column
 	if held != nil {
@@ -235,8 +236,9 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 	})
 }
 
-// wants reports whether a row matches the search. When searching for an owner, it also counts the
-// rows that have no owner in *ownerless. That count is the same whichever owner is searched for.
+// wants reports whether a row matches the search. In a search for a specific owner, it also
+// increments *ownerless if the row has no owner. That count does not depend on which owner is
+// searched for.
 func (o *Owned) wants(owners forget.Owners, row schemas.Row, ownerless *int) bool {
 	if o.Nobody {
 		return owners.Lacks(row)
@@ -256,12 +258,12 @@ func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 }
 
 // InPredictions returns a function that searches a model's stored predictions for the owner's data.
-// Call that function for each stored input row. If the row belongs to the owner, the function adds
-// it to o.Predictions.
+// Call that function with the input row of each prediction. If the row belongs to the owner, the
+// function adds it to o.Predictions.
 //
-// The function returns true if the row may reveal anything about the owner. Even another owner's
-// row can do so through a history column, which lists ids from earlier rows. This is possible if
-// the history is grouped by a column other than the owner column.
+// The function returns true if the row may reveal anything about the owner. This can include
+// another owner's row, because a history column lists ids from earlier rows. A history mixes
+// several owners' rows if it is grouped by a column other than the owner column.
 func (o *Owned) InPredictions(
 	model string, schema *schemas.Schema,
 ) func(id func() string, at time.Time, row schemas.Row) bool {

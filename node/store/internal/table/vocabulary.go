@@ -50,9 +50,9 @@ func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	return nil
 }
 
-// pruneVocabularyIfRoom calls PruneVocabulary only if there is enough disk space. It is for
-// transactions that must be able to free space on a full disk. If it skips the pruning, a later
-// transaction prunes the vocabulary instead.
+// pruneVocabularyIfRoom calls PruneVocabulary only if there is enough disk space. Transactions that
+// free space use it, because they must succeed even on a full disk. If the pruning is skipped, a
+// later transaction does it.
 func (tx *Tx) pruneVocabularyIfRoom(ctx context.Context) error {
 	if tx.table.CheckSpace(engine.FlushBytes) != nil {
 		return nil

@@ -24,8 +24,8 @@ type runView struct {
 	// Trial is true if the run is a trial: an extra run that directly follows another run, to test
 	// a different range of rows or new column statistics.
 	Trial bool `json:"trial,omitempty"`
-	// Lost is true if the run was a trial that did not succeed. The job then does not adopt the
-	// ranges of rows that the trial tested.
+	// Lost is true if the run was an unsuccessful trial. The job then does not switch to the range
+	// of rows that the trial tested.
 	Lost bool   `json:"lost,omitempty"`
 	Why  string `json:"why,omitempty"`
 	// Rows is the number of rows in the Train window, summed over all nodes. It is set once the run
@@ -36,8 +36,9 @@ type runView struct {
 	Failed uint32    `json:"failed,omitempty"` // number of consecutive failed runs
 }
 
-// windowView describes a window of recent rows. When the window was chosen (At), it covered the
-// newest fraction (Share) of each node's rows. It also includes all rows added since then.
+// windowView describes a window of recent rows. `At` is the time when the window was chosen, and
+// `Share` is the fraction of each node's rows that it covered then. The window also includes all
+// rows added since.
 type windowView struct {
 	Share float64   `json:"share"`
 	At    time.Time `json:"at"`
@@ -73,9 +74,11 @@ func newWindowView(w review.Window) *windowView {
 	return &windowView{float64(w.Newest) / review.WholePPM, time.UnixMilli(w.At).UTC()}
 }
 
-// text describes a window of recent rows for the user, given the number of rows in it. Pass 0 if
-// that number is unknown. The text omits the Share field, which would be misleading: the window has
-// grown since it was chosen, and nodes widen a window that is too small.
+// text describes a window of recent rows for the user. `rows` is the number of rows in the window,
+// or 0 if unknown.
+//
+// The text does not mention w.Share, the fraction of rows originally chosen, because the window may
+// now be larger. New rows have been added to it, and nodes widen a window that is too small.
 func (w *windowView) text(rows int64) string {
 	switch {
 	case w == nil:

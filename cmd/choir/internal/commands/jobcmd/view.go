@@ -59,16 +59,16 @@ type jobView struct {
 	Notes  []string    `json:"notes,omitempty"` // how training ended, and suggested next steps
 
 	Run *runView `json:"run,omitempty"` // set only for recurring jobs
-	// Fit describes the nodes' rows that do not fit the schema, and is nil if all rows fit. Notes
-	// describes the same mismatch in words.
+	// `Fit` describes the nodes' rows that do not fit the schema. It is nil if all rows fit. The
+	// `Notes` field has the same information as text.
 	Fit *schemafit.Job `json:"fit,omitempty"`
 
 	// TrainerFailures holds the output of external trainers that failed on nodes. The coordinators
 	// send it only to operators.
 	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"`
 
-	// Share describes the node with the largest share of a masked sum. It is set only for masked
-	// jobs.
+	// `Share` describes the node that can contribute the largest fraction of a masked sum. It is
+	// set only for masked jobs.
 	Share *maxShareView `json:"largest_share,omitempty"`
 
 	// Variants lists the variants of the job's last release, including withheld ones.
@@ -100,7 +100,7 @@ type roundView struct {
 	Invited  uint32 `json:"invited"`
 	Accepted uint32 `json:"accepted"`
 	Rejected uint32 `json:"rejected"`
-	// Metrics holds the metrics of the round's starting model on the nodes' validation rows.
+	// Metrics holds the validation metrics of the model that the round started from.
 	Metrics metricfmt.Quality `json:"metrics"`
 	// Cut is the fraction of the updates' coordinates that were outside compression.range and were
 	// clipped.

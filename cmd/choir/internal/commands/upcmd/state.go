@@ -32,8 +32,8 @@ type upState struct {
 	Opened bool                   `json:"opened,omitempty"`
 	Shops  map[string]importState `json:"shops"`
 	Job    appliedJob             `json:"job"`
-	// Checked identifies the combined files (files shared by several shops) in which every row was
-	// found to belong to a shop. Each entry is a digest of the file together with shops.yaml.
+	// `Checked` lists the data files that are shared by several shops and have passed the check
+	// that every row belongs to a shop. Each entry is a digest of the data file and shops.yaml.
 	Checked []string `json:"checked,omitempty"`
 }
 
@@ -42,15 +42,14 @@ type upState struct {
 // that up.json was lost.
 type importState struct {
 	Schema string `json:"schema"`
-	// Rows identifies the rows that were last imported. It is a digest of the data file together
-	// with the filter that selects the shop's rows. The table's list of imports records the same
-	// digest.
+	// `Rows` is a digest that identifies the last import. It covers the data file and the filter
+	// that selects the shop's rows. The same digest is recorded in the table's list of imports.
 	Rows string `json:"rows"`
 	// Read holds the format options that shops.yaml had at the time of the import.
 	Read dialects.Options `json:"read,omitzero"`
-	// File and Imported are set only if several shops share one data file. One column of that file
-	// then identifies each row's shop. File is the digest of the whole file. Imported is the filter
-	// that selects the rows imported so far.
+	// `File` and `Imported` are set only if several shops share one data file, in which a column
+	// identifies each row's shop. `File` is the digest of the whole file. `Imported` is a filter
+	// that matches the rows imported so far.
 	File     string          `json:"file,omitempty"`
 	Imported *readers.Filter `json:"imported,omitempty"`
 	// Lost is true if the table was lost and has not yet been restored or refilled by an import.
