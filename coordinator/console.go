@@ -77,8 +77,8 @@ type consoleSource struct{ *Coordinator }
 // Now returns the current time, which the console uses to decide whether approvals have expired.
 func (c consoleSource) Now() time.Time { return c.deps.Now() }
 
-// State returns the locally applied state. staleErr is non-nil if the leader could not confirm that
-// the state is up to date.
+// State returns this coordinator's copy of the replicated state. It also returns an error
+// (staleErr) if the leader could not confirm that the copy is up to date.
 func (c consoleSource) State(ctx context.Context) (s *state.State, staleErr error) {
 	staleErr = c.freshness.confirm(ctx)
 	return c.replica.State(), staleErr

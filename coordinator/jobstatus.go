@@ -33,8 +33,8 @@ func (c operatorsService) GetJob(
 	}
 	out := c.statuses(ctx, s, j)[0]
 	addRounds(out, j, requestedAttempts(req, j), c.deps.Now())
-	// A job's rounds are returned in pages. Add the following details only to the first page, which
-	// is the one without req.Before.
+	// A job's rounds are returned in pages, and req.Before is 0 for the first page. Only that page
+	// includes the details below.
 	if req.Before == 0 {
 		c.addSchemaFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
@@ -107,9 +107,9 @@ func (c operatorsService) WatchJob(
 // nodes.
 const largeCohort = 100
 
-// onlyCountsChanged reports whether WatchJob may ignore a change to a job. That is the case if the
-// same attempt is open in both versions of the job and has a large cohort. The change can then only
-// be that more updates have arrived.
+// onlyCountsChanged reports whether WatchJob may ignore the change between two versions of a job.
+// It returns true if both versions have the same open attempt, and that attempt has a large cohort.
+// The versions can then differ only in how many updates have arrived.
 func onlyCountsChanged(was, now *state.Job) bool {
 	r := now.Active()
 	return was != nil && was.Attempts() == now.Attempts() && !now.Ended() && r != nil &&

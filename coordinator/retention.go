@@ -110,9 +110,9 @@ func (u *blobKeeper) collectGarbage(ctx context.Context) {
 
 // sweepBlobs deletes blobs that have been unused for long enough.
 //
-// A job from an older version of choir may be set to keep all its files, and there is no way to
-// tell which batches of updates belong to it. If such a job exists, sweepBlobs returns the job's
-// name, and deletes only recalled models and the customer IDs of erasure orders.
+// A job from an older version of choir may be configured to keep all its files, but those files
+// cannot all be identified. If such a job exists, sweepBlobs returns the job's name. It then
+// deletes only two kinds of blob: recalled models, and the customer IDs of erasure orders.
 func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 	u.blobs.ForgetOlder(obsoleteBlobGrace)
 	// Delete nothing while the Raft log may still be replaying after startup. The state could be
@@ -135,8 +135,8 @@ func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
 			}
 		}
 	}
-	// File timestamps use real time, but u.now may be a simulated clock that runs ahead. Measure
-	// the offset, so that it can be subtracted from the age of each file.
+	// File timestamps use real time, but u.now may be a simulated clock that runs ahead of real
+	// time. Measure how far ahead it is, and subtract that amount from the age of each file.
 	ahead := time.Until(u.now())
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
 		// Never delete a blob that was stored recently, even if it is marked as obsolete. A job
@@ -184,11 +184,11 @@ func (u *blobKeeper) removeRecalled(s *state.State) (failed error) {
 	return failed
 }
 
-// neededBlobs returns the blobs that must not be deleted. These are the results of liveBlobs and
-// idleBlobs, and the past models that each job is set to keep.
+// neededBlobs returns the blobs that must not be deleted. These are the blobs that liveBlobs and
+// idleBlobs return, and the past models that each job is configured to keep.
 //
-// A job from an older version of choir may be set to keep everything. If such a job exists,
-// neededBlobs returns that job's name and no blobs.
+// A job from an older version of choir may be configured to keep all its files. If such a job
+// exists, neededBlobs returns only that job's name.
 func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string) {
 	needed = map[state.Digest]bool{}
 	for _, j := range s.Jobs {

@@ -8,13 +8,14 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// An Asynchronous strategy has no rounds. A node starts from the newest model, and the server
+// Asynchronous is a strategy without rounds. A node starts from the newest model, and the server
 // accepts the node's update whenever it arrives. The server takes a step each time its buffer of
-// updates is full. It reduces each update's weight according to its staleness, which is the number
-// of server steps since the node started. The strategy may use only the delta of an update.
+// updates is full. An update's staleness is the number of server steps since its node started
+// training. Staler updates get less weight. The strategy may use only the parameter changes in an
+// update.
 //
-// The strategy's Server method returns ErrAsynchronous, because there is no round to combine. The
-// Arrive method takes its place, and must likewise give bit-identical results on every processor.
+// The strategy's Server method returns ErrAsynchronous. The server calls the Arrive method instead,
+// which must give bit-identical results on every processor.
 type Asynchronous interface {
 	Strategy
 	// Buffer returns the number of updates per server step, at least 1.
@@ -38,9 +39,9 @@ type Arrival struct {
 	// Delta is the mean of the updates' parameter changes, weighted by their staleness discounts.
 	// It is in the units of the parameters. The Arrive method may modify it.
 	Delta []float64
-	// Discount is the mean of the updates' staleness discounts. With a robust aggregation rule it
-	// is always 1, because the discounts are then already applied to each update before Delta is
-	// computed.
+	// Discount is the mean of the factors by which stale updates are scaled down. It is always 1
+	// with a robust aggregation rule, because each update is then scaled down before Arrival.Delta
+	// is computed.
 	Discount float64
 	Count    int // number of updates in the buffer
 	Fleet    int // number of nodes in the federation
@@ -57,8 +58,8 @@ func (a *Arrival) Move(rate float64, delta []float64) {
 // rounded to multiples of 2^-16, so that sums of updates stay exact.
 const discountUnit = 1 << 16
 
-// Discounted returns a copy of the update whose weight represents the given discount factor, which
-// must be in (0, 1]. The copy shares its vectors with the original.
+// Discounted returns a copy of the update, with its weight replaced by the given discount factor in
+// fixed-point form. The factor must be in (0, 1]. The copy shares its vectors with the original.
 func (u *Update) Discounted(discount float64) (*Update, error) {
 	if !(discount > 0 && discount <= 1) {
 		return nil, fmt.Errorf("discount is %v; expected more than 0 and at most 1", discount)
@@ -71,10 +72,10 @@ func (u *Update) Discounted(discount float64) (*Update, error) {
 // Buffered holds the updates for one server step of an asynchronous strategy.
 type Buffered struct {
 	Sum *Sum // sum of the buffered updates, weighted by their discounts
-	// Each lists the individual updates, sorted by node. This field is required if Algorithm.Each()
-	// returns true.
+	// The `Each` field lists the individual updates, sorted by node. It must be set if the server
+	// needs more than their sum (see Algorithm.Each).
 	Each  []Named
-	Begun []float32 // the model that the last update started from; read-only
+	Begun []float32 // the model from which the last buffered update was trained; read-only
 	Fleet int       // number of nodes in the federation
 	Seed  uint64    // random seed of this step, for randomised rules
 }

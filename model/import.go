@@ -27,8 +27,9 @@ type ONNXSource struct {
 	// missing input if the model cannot handle missing values itself. They are also used to
 	// generate synthetic rows for self-tests and distillation.
 	Rows []schemas.Row
-	// Positive is the graph's class that means true for a boolean label. The default is the class
-	// with a name such as yes or 1, or else the second class.
+	// `Positive` names the graph's output class that means true for a boolean label. By default, a
+	// class with a name such as "yes" or "1" means true. If there is no such class, the second
+	// class does.
 	Positive string
 	// Codes lists the category columns that the model reads as numeric codes, such as store 205,
 	// rather than as indices into the schema's list of categories.

@@ -64,9 +64,9 @@ func reddiBuiltins() (all []Builtin) {
 		data         string
 		architecture model.Architecture
 		alpha, rate  float64
-		// Despite its name, this is a server learning rate: the one for FedAvgM (FedAvg with server
-		// momentum). FedAvgM needs its own rate, because a momentum of 0.9 makes its steps up to
-		// ten times as large as FedAvg's.
+		// `momentum` is the server learning rate of FedAvgM (FedAvg with server momentum). It is
+		// not a momentum coefficient. FedAvgM needs its own rate, because its steps are up to ten
+		// times as large as FedAvg's.
 		momentum float64
 	}{
 		{"fmnist", "Fashion-MNIST, Dirichlet 0.1", "fashion-mnist", model.Architecture{Name: "mlp"}, .1,

@@ -60,9 +60,10 @@ func (p *trainerPool) restore(states nodeStates) {
 	}
 }
 
-// rejectStates is called when a run is resumed without the nodes' trainer states. From then on, any
-// training that produces state fails with the given error. The run does not fail at once, because a
-// stateless trainer can safely continue, and only training shows whether a trainer keeps state.
+// rejectStates is called when a run is resumed but the trainers' saved states are missing. From
+// then on, training fails with the given error if a trainer produces any state. A stateless trainer
+// can safely continue. The run cannot fail earlier, because only training shows whether a trainer
+// keeps state.
 func (p *trainerPool) rejectStates(why error) {
 	p.statesLost = true
 	for _, program := range p.programs {
@@ -95,8 +96,8 @@ func (p *trainerPool) checkRunDir(dir *runDir) error {
 	return err
 }
 
-// encode returns the size of each state, for the snapshot header, and the states sorted by node
-// index.
+// encode returns the data that a snapshot stores about the trainer states. `sizes` holds the length
+// of each node's state, and `parts` holds the states themselves, sorted by node index.
 func (s nodeStates) encode() (sizes map[int]int, parts [][]byte) {
 	if s == nil {
 		return nil, nil

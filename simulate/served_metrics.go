@@ -72,9 +72,9 @@ func (t *trial) addServedMetrics(ctx context.Context, r *Result) error {
 	return err
 }
 
-// rowsOfNodes returns the validation rows and the test rows of each node, by node index. It returns
-// nil if the partition does not assign these rows to nodes. Both slices have one extra element at
-// the end, which holds the rows of owners who have no training rows.
+// rowsOfNodes returns the validation rows and the test rows of each node, by node index. Both
+// slices end with one extra element, for the rows of users who have no training rows. The slices
+// are nil if the partition does not assign validation and test rows to nodes.
 func (t *trial) rowsOfNodes() (validation, test [][]schemas.Row) {
 	d := t.data
 	by, isColumn := t.partitioner.(partition.Column)

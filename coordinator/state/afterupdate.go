@@ -11,9 +11,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// This file handles a recurring job after a job update. The new settings may be incompatible with
-// the release that nodes serve. This mismatch lasts until the job publishes a new release, and
-// returns if that release is rolled back.
+// This file handles a recurring job whose settings have been changed (a job update). The new
+// settings may be incompatible with the release that nodes serve. This mismatch ends when the job
+// publishes a new release. It comes back if the new release is rolled back.
 //
 // While there is a mismatch, the leader converts a copy of the served release to the new settings,
 // and each run starts from that copy. If no conversion is possible, the run starts from scratch. In
@@ -31,7 +31,7 @@ type Updated struct {
 // OldSchema identifies a schema that a job update has replaced.
 type OldSchema struct {
 	Digest Digest
-	Until  uint64 `json:",omitempty"` // version of the release served when the schema was replaced
+	Until  uint64 `json:",omitempty"` // version of the served release when the schema was replaced
 }
 
 func schemaDigest(spec *choirv1.JobSpec) Digest {
@@ -59,9 +59,8 @@ func (j *Job) dropModel(spec *choirv1.JobSpec) {
 }
 
 // mayLeaveBaseline reports whether a job may train even though it cannot start from the served
-// release r. This is allowed only if a job update explains the mismatch. The job must have been
-// updated, and r must be either the job's own release or the release that was served when the job
-// was updated.
+// release r. This is allowed only if the job's settings have been updated. In addition, r must have
+// been made by this job, or must have been the served release at the time of the job update.
 func (j *Job) mayLeaveBaseline(r Release) bool {
 	return j.Updated != nil && (r.Job == j.Name || r.Version == j.Updated.Over)
 }
@@ -99,9 +98,9 @@ func (j *Job) startsWithoutBaseline(b *choirv1.Baseline) bool {
 }
 
 // PrefersAnew reports whether a job that cannot start from the served release should train from
-// scratch. If it is false, the job continues from its own last model. It is always false for a
-// private job: such a job has short runs, and training from scratch would spend privacy budget on
-// new column statistics.
+// scratch, rather than continue from its own last model. It always returns false for a private job.
+// A private job has short runs, and training from scratch would spend privacy budget on new column
+// statistics.
 func (j *Job) PrefersAnew() bool { return j.MayRenew() && !j.Declared().Privacy.Protects() }
 
 // planUpdated adjusts a run's plan for an updated job. It returns the reason if the job must be put
@@ -138,9 +137,8 @@ func (j *Job) startWithoutBaseline() string {
 	return actionRetrainUnreleased
 }
 
-// carriesOver reports whether an updated job starts from a converted copy of its release r. The
-// conversion applies the job's new settings, such as a different threshold or a larger number of
-// recommended items.
+// carriesOver reports whether an updated job starts its run from a converted copy of release r. The
+// copy is converted to use the job's new settings, such as a larger number of recommended items.
 func (j *Job) carriesOver(r Release, b *choirv1.Baseline) bool {
 	return j.Updated != nil && j.Onward == 0 && len(b.Start) > 0 &&
 		!bytes.Equal(b.Start, r.Variants[0].Blob[:])

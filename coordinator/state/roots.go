@@ -20,8 +20,8 @@ import (
 // was rotated.
 type EarlierRoot struct {
 	Root []byte // certificate, DER
-	// Cross is a certificate for the next root key, signed with this root's key. It lets a machine
-	// that trusts only this root verify the next root.
+	// `Cross` is a cross certificate: it certifies the next root key, and is signed with this
+	// root's key. With it, a machine that trusts only this root can verify the next root.
 	Cross []byte
 	// Retired is true if the certificates that this root issued to people and nodes are no longer
 	// valid.
@@ -33,7 +33,7 @@ type Officer struct {
 	// Name is the officer's name. It is empty for keys that were registered when the federation was
 	// created.
 	Name     string `json:",omitempty"`
-	Replaced bool   `json:",omitempty"` // the key was replaced and is no longer valid
+	Replaced bool   `json:",omitempty"` // true if the key was replaced and is no longer valid
 }
 
 // FoundingRoot returns the federation's initial root certificate.
@@ -45,8 +45,8 @@ func (s *State) FoundingRoot() []byte {
 }
 
 // Crosses returns the cross certificates, newest first. In a cross certificate, a former root key
-// certifies its successor. They are appended to each certificate chain, so that a machine that
-// trusts only a former root can still verify the chain.
+// certifies its successor. These certificates are appended to each certificate chain, so that a
+// machine that trusts only a former root can still verify the chain.
 func (s *State) Crosses() (out [][]byte) {
 	for _, r := range slices.Backward(s.Roots) {
 		out = append(out, r.Cross)
@@ -106,7 +106,7 @@ func (t *transition) pinOfficers(keys [][]byte, record *audit.Genesis) error {
 }
 
 // rotateRoot replaces the federation's root certificate. Both the old and the new root key must
-// have signed the change. Verifying the audit log later repeats this check.
+// have signed the change. The signatures are checked again whenever the audit log is verified.
 func (t *transition) rotateRoot(c *choirv1.RotateRoot) error {
 	if bytes.Equal(c.Root, t.Root) && len(t.Roots) > 0 &&
 		bytes.Equal(t.Roots[len(t.Roots)-1].Cross, c.Cross) {

@@ -91,7 +91,8 @@ type State struct {
 	Officers map[string]Officer `json:",omitempty"`
 
 	Restored Restoration `json:",omitzero"`
-	// RosterChain holds every list of coordinators since protocol version 3, oldest first.
+	// RosterChain holds the history of the list of coordinators, oldest version first. It is
+	// recorded only from protocol version 3 on.
 	RosterChain []audit.RosterLink `json:",omitempty"`
 
 	Ledger audit.Ledger `json:",omitzero"`
@@ -120,7 +121,7 @@ type State struct {
 type Coordinator struct {
 	Name    string
 	Address string
-	Chain   [][]byte // certificate chain for its identity, leaf first
+	Chain   [][]byte // the coordinator's certificate chain, leaf first
 	Epoch   EpochKey // newest epoch key; zero until one is announced
 
 	// Issuer is the DER certificate with which the coordinator issues other certificates. It is
@@ -136,7 +137,7 @@ type Join struct {
 	Token     string
 	Address   string
 	Key       []byte // Ed25519 public key that identifies the machine
-	IssuerKey []byte // Ed25519 public key with which it will issue certificates
+	IssuerKey []byte // Ed25519 public key for the machine's role as certificate issuer
 	Time      int64  // time of the request, in Unix milliseconds
 }
 

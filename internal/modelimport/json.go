@@ -34,8 +34,8 @@ type walker struct {
 // value reads the next JSON value and records its unknown keys. depth is the number of arrays and
 // objects that enclose the value.
 func (w *walker) value(path string, depth int) error {
-	// maxDepth limits the recursion into nested arrays. No Layout describes objects that are nested
-	// this deeply.
+	// maxDepth limits the recursion into nested arrays. The limit skips no keys that need checking,
+	// because no Layout describes objects at this depth.
 	const maxDepth = 32
 	known, checked := w.known[path]
 	if !checked || depth > maxDepth {

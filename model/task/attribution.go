@@ -24,9 +24,9 @@ func Reasons(p Predictor, s *schemas.Schema, outputs int, x []float32) Tensor {
 }
 
 // ReasonsOfModel returns, for each row of x, the columns that contributed most to the prediction of
-// model m. Unlike Reasons, it also supports models with raw (unstandardised) inputs. Such a model
-// does not read zero as a missing value, so a column's contribution is measured by replacing it
-// with its imputed value.
+// model m. Unlike the function Reasons, it also supports models with raw (unstandardised) inputs.
+// For such a model, it measures a column's contribution by substituting the column's imputed value.
+// It cannot substitute zero, because the model would read zero as a real value.
 func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
 	if schemas.IsRaw(m.Schema) {
 		return occlusionReasons(p, m.Schema, m.Network.Outputs(), x, schemas.StandIns(m.Statistics))
@@ -87,10 +87,10 @@ func occlusionReasons(p Predictor, s *schemas.Schema, outputs int, x, blank []fl
 	return names
 }
 
-// blankFeatures returns a neutral value for each feature. A column is replaced by these values to
-// measure its contribution to a prediction.
+// blankFeatures returns a neutral value for each feature. To measure a column's contribution to a
+// prediction, the caller replaces the column's features with these values.
 //
-// The neutral value is 0, except for features that the model sorts into bins, which get NaN. NaN
+// The neutral value is normally 0. For a feature that the model sorts into bins, it is NaN. NaN
 // belongs to no bin, so the model averages over all bins. The bin for missing values would not be
 // neutral, because a missing value can itself influence the prediction.
 func blankFeatures(s *schemas.Schema) []float32 {

@@ -21,8 +21,8 @@ type ErrorReply struct {
 	Reason string `json:"reason,omitempty"`
 	// BadRow is true if the error is about one invalid row (a validate.BadRow).
 	BadRow bool `json:"bad_row,omitempty"`
-	// Strict is true if the rejected rows would have been accepted if the table's schema had the
-	// setting `grow: true`.
+	// `Strict` is true if the rows were rejected only because the table's schema lacks the setting
+	// `grow: true`.
 	Strict bool `json:"strict,omitempty"`
 }
 

@@ -35,8 +35,8 @@ func AuditBound(canaries, guesses, right int, delta, confidence float64) float64
 // where B is binomial with success probability 1/(1+exp(-epsilon)).
 func pValue(canaries, guesses, right, epsilon, delta float64) float64 {
 	logRight := -math.Log1p(math.Exp(-epsilon))
-	// By Hoeffding's inequality, the probability that the binomial variable B is further than
-	// `reach` from its mean is below 1e-21.
+	// Sum only over the numbers of correct guesses that are within `reach` of the binomial mean. By
+	// Hoeffding's inequality, all other numbers together have a probability below 1e-21.
 	mean, reach := guesses*math.Exp(logRight), 5*math.Sqrt(guesses)
 	var tail, below, steepest float64
 	for k := min(guesses, math.Ceil(mean+reach)); k >= max(0, mean-reach); k-- {

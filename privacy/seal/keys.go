@@ -68,8 +68,8 @@ type Unseal struct {
 // which even a small machine can afford.
 const unsealWorkFactor = 17
 
-// maxUnsealWorkFactor is the largest scrypt work factor that is accepted from a key file. It needs
-// 1 GiB of memory.
+// maxUnsealWorkFactor is the largest scrypt work factor that is accepted from a key file. With this
+// factor, scrypt needs 1 GiB of memory.
 const maxUnsealWorkFactor = 20
 
 // OpenKeys unlocks the data key of a directory with the mode UnsealFile, creating the key if there
@@ -79,8 +79,8 @@ func OpenKeys(dir string, rand io.Reader) (*Box, error) {
 }
 
 // KeyLost returns an error that wraps ErrKeyLost if a directory has encrypted files but data.key
-// does not exist. Without this check, a new key would be created. That key could not decrypt the
-// files, and would hide the loss.
+// does not exist. Without this check, a new key would silently replace the lost one, although it
+// could not decrypt the files.
 //
 // `keys` is the directory that should contain data.key, and `dir` is the data directory. `files`
 // holds fs.Glob patterns for the encrypted files in `dir`.

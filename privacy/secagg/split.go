@@ -13,29 +13,34 @@ import (
 // nodes.
 type Sets struct {
 	Fixed [][]string // the names of the members of each existing set
-	// Former lists the fixed sets that existed before an operator regrouped the job. If all members
-	// of such a set are present, the same set is formed again. Any change to a set would give the
-	// coordinator two sums whose difference reveals the values of the nodes that changed.
+	// `Former` lists the fixed sets that existed before an operator ran `choir job regroup`. If all
+	// members of such a set are present, the same set is formed again. If its members changed, the
+	// coordinator could subtract the old sum from the new one, and learn the values of the nodes
+	// that joined or left.
 	Former [][]string
 	// Barred holds the nodes that must not join a new set, because their rows have already been
 	// summed in a fixed set.
 	Barred map[string]bool
-	// The `Plain` field holds the nodes that have already sent unmasked reports about the same
-	// rows. A coordinator could subtract those reports from a fixed set's sum, which would expose
+	// `Plain` holds the nodes that have already sent unmasked reports about the rows that this job
+	// reads. A coordinator could subtract those reports from a fixed set's sum, which would expose
 	// the other members. A new set must therefore satisfy one of two conditions:
 	//
 	//   - All its members have sent unmasked reports.
-	//   - The members that have sent none meet the privacy requirements on their own.
+	//   - The members that have not sent unmasked reports meet the privacy requirements on their
+	//     own.
 	Plain map[string]bool
-	// The `Whole` field is true if each group is a single fixed set. If it is false, groups have
-	// their usual size and contain smaller fixed sets. In that case, each node sends a second
-	// masked input for its set (see Node.MaskInSet).
+	// `Whole` is true if each group is a single fixed set. If it is false, a group can contain
+	// several fixed sets. Each node then sends two masked inputs: one for its group and one for its
+	// set (see Node.MaskInSet).
 	Whole bool
 }
 
-// Arrange is like the package-level function Arrange, but for a job with fixed sets. If s.Whole is
-// false, it also returns the fixed sets within each group. An existing set is included if all its
-// members are present. New sets are formed only from nodes that can evaluate models.
+// Arrange divides nodes into groups for a job with fixed sets. Otherwise it is like the
+// package-level function Arrange.
+//
+// If s.Whole is false, it also returns the fixed sets within each group. An existing set is
+// included if all its members are present. New sets are formed only from nodes that have validation
+// rows.
 func (s Sets) Arrange(
 	job string, work [32]byte, t Terms, nodes []*Announcement,
 ) (_ *Roster, within [][]Set, _ []LeftOut) {
@@ -77,7 +82,7 @@ func (s Sets) Arrange(
 
 // markFixedSets finds the existing fixed sets that can be summed in this round, and stores each set
 // in its members' fixedSet fields. A set can be summed if every member is present and has
-// evaluations. markFixedSets returns the nodes that have evaluations but belong to no fixed set.
+// validation rows. The result holds the nodes that have validation rows but belong to no fixed set.
 func markFixedSets(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
 	loose = byName(all)
 	maps.DeleteFunc(loose, func(_ string, c *candidate) bool { return !c.Validates })
@@ -141,8 +146,8 @@ func (c *candidate) leader() *candidate {
 }
 
 // adjustBoundary returns the index at which to end a group that is planned as nodes[from:end]. It
-// lowers end until the group has at most MaxGroup members, and the boundary does not separate the
-// members of a current or former fixed set.
+// lowers `end` until two conditions hold. The group must have at most MaxGroup members, and its
+// boundary must not split a current or former fixed set.
 func adjustBoundary(nodes []*candidate, from, end int) int {
 	parts := func(i int) bool { return i < len(nodes) && nodes[i].leader() == nodes[i-1].leader() }
 	end = min(end, from+MaxGroup)
@@ -197,10 +202,10 @@ func (a *arrangement) divide(d *draftGroup) {
 	}
 }
 
-// meetsTerms reports whether a fixed set protects its members even though some nodes have sent
-// unmasked reports. A coordinator could subtract those reports from the set's sum. The members that
-// have sent none (marked by candidate.hidden) must therefore meet the privacy requirements on their
-// own. The result is true if no member is marked.
+// meetsTerms reports whether a fixed set is safe although some members may have sent unmasked
+// reports. A coordinator could subtract those reports from the set's sum. The remaining members
+// (candidate.hidden is true) must therefore meet the privacy requirements on their own. If there
+// are no such members, meetsTerms returns true.
 func meetsTerms(t Terms, set []*candidate) bool {
 	d := &draftGroup{job: t}
 	for _, c := range set {
@@ -215,9 +220,9 @@ func meetsTerms(t Terms, set []*candidate) bool {
 // leftover nodes to those sets where possible. The `rest` result holds the nodes that fit in no
 // set.
 //
-// Nodes that cannot evaluate models are assigned last, because one such node prevents its whole set
-// from reporting evaluations. Nodes with stricter requirements need larger sets, so they are
-// assigned first, while enough other nodes are still available.
+// Nodes without validation rows are assigned last, because one such node prevents its whole set
+// from reporting evaluation results. Nodes with stricter privacy requirements need larger sets, so
+// they are assigned first, while enough other nodes are still available.
 func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) {
 	nodes = slices.SortedStableFunc(slices.Values(nodes), func(x, y *candidate) int {
 		return cmp.Or(cmp.Compare(flag(y.Validates), flag(x.Validates)),
@@ -281,7 +286,7 @@ func grow(t Terms, nodes []*candidate) (d *draftGroup, others []*candidate) {
 
 // addToSet adds a leftover node to one of the fixed sets, and reports whether it succeeded. The
 // enlarged set must still meet the privacy requirements. If several sets qualify, a node with
-// evaluations joins the smallest one, and a node without evaluations joins the last one.
+// validation rows joins the smallest one. Any other node joins the last one in the list.
 func addToSet(sets []*draftGroup, c *candidate) bool {
 	var best *draftGroup
 	for _, d := range slices.Backward(sets) {

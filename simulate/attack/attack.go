@@ -49,11 +49,11 @@ func (Honest) Poison(x, y []float32, rng *rand.Rand) {}
 // Forge implements Attack.
 func (Honest) Forge(r *Round) {}
 
-// Round is the adversary's view of a round. An attack may modify only the Sent field.
+// Round is the attacker's view of a round. An attack may modify only the `Sent` field.
 //
-// An update may consist of several vectors of integers on the quantisation grid. A Round holds just
-// one vector from each update, for example the first. In asynchronous training, it covers the
-// updates that the server has buffered, before stale ones are scaled down.
+// An update may consist of several vectors of integers. A Round holds just one of them from each
+// update, for example every update's first vector. In asynchronous training, the vectors come from
+// the server's buffer, and have not yet been scaled down for staleness.
 type Round struct {
 	// Honest holds the honest nodes' vectors, sorted by node name. It may be empty. In an
 	// asynchronous run, it may contain two vectors from the same node.
@@ -64,9 +64,10 @@ type Round struct {
 	Step float64 // spacing of the quantisation grid; an integer n in a vector means n*Step
 	Rand *rand.Rand
 
-	// Sent is the attack's output: the vector that each Byzantine node sends, in grid steps. The
-	// vectors are rounded and clipped afterwards. If an entry is nil, that node sends its
-	// unmodified vector from Own. Several entries may share the same slice.
+	// `Sent` is the attack's output. It holds one vector per Byzantine node, in units of the grid
+	// spacing (Round.Step). The vectors are rounded and clipped afterwards. If an entry is nil,
+	// that node sends its unmodified vector from Round.Own. Several entries may share the same
+	// slice.
 	Sent [][]float64
 }
 
@@ -112,7 +113,7 @@ type Settings struct {
 
 // attackInfo describes an attack.
 type attackInfo struct {
-	// The data field is a space-separated list of what the attack needs from the data set. The
+	// `data` lists what the attack needs from the data set, as words separated by spaces. The
 	// possible words are "labels" and "quantities" (numeric inputs). The list may be empty.
 	data              string
 	scaled            bool

@@ -65,7 +65,7 @@ func (r *Reports) Record(s *state.State, node string, received []*choirv1.Servin
 	}
 }
 
-// Of returns each node's latest report about the canary ref.
+// Of returns each node's latest report about the given canary release.
 func (r *Reports) Of(ref *choirv1.ReleaseRef, now time.Time) (out []*choirv1.NodeServing) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -115,12 +115,11 @@ func (a *assessor) isStarting() bool { return a.Now.Sub(a.Started) < startGrace 
 func (a *assessor) isRunDue(j *state.Job) bool { return j.Ending.Owed <= a.Now.UnixMilli() }
 
 // isOnHold reports whether a recurring job is skipping its runs because of a problem with the
-// served release. When a job skips a run, it records the reason OnHold and moves its wake-up time
-// (Wakes) past the time when the run was due.
+// served release. Such a job has recorded the reason reasons.OnHold, and has postponed its wake-up
+// time (Job.Wakes) beyond the time when its run was due.
 //
-// A postponed wake-up time alone is not enough evidence. It is also postponed after a failed run,
-// after a run whose release was withheld, and when a private job's settings change. isOnHold
-// therefore checks the recorded reason too.
+// isOnHold checks both signs, because the wake-up time is postponed in other cases too: after a
+// failed run, after a withheld release, and when a private job's settings change.
 func (a *assessor) isOnHold(j *state.Job) bool {
 	e := j.Ending
 	skipped := e.Owed > 0 && j.Wakes > max(e.Owed, a.Now.UnixMilli()) && e.Failed+e.Held == 0 &&
@@ -146,9 +145,9 @@ func (a *assessor) wasNotEvaluated(j *state.Job) bool {
 	return len(metrics) == 0 || metrics[0] == task.Unknown
 }
 
-// thenRun returns text to append to an alert's suggested fix, if the fix takes effect only in the
-// job's next run. The text gives the command that starts a run now. If the job cannot be run early,
-// the text says that the alert will clear with the next run.
+// thenRun returns the last part of an alert's advice, for a fix that takes effect only in the job's
+// next run. The text tells the operator how to start a run now. If the job cannot be run early, the
+// text says that the alert will clear with the next run.
 func thenRun(j *state.Job) string {
 	// An operator cannot start an early run of a job that is masked, private or approved by an
 	// officer.

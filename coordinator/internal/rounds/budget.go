@@ -31,9 +31,8 @@ func (rs *Rounds) Today(s *state.State) *state.State { return s.On(dp.DayOf(rs.C
 // checkBudgets returns a budgetError if some nodes have spent their privacy budgets, and too few
 // usable nodes remain for the job to continue.
 //
-// An offline node still counts as usable if it was seen recently. A node that was not seen may be
-// switching over from a failed coordinator. It therefore also counts as usable, until the round has
-// waited for the duration presence.Window.
+// An offline node counts as usable if it was seen recently. Until `waited` reaches presence.Window,
+// all other offline nodes count too, because they may be switching over from a failed coordinator.
 func checkBudgets(
 	s *state.State, j *state.Job, spec *choirv1.JobSpec, all presence.Statuses, waited time.Duration,
 ) error {

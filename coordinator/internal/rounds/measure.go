@@ -131,8 +131,8 @@ type stragglerTracker struct {
 	node   string // one of the stragglers
 	nodes  int    // number of stragglers
 	missed bool   // missed is true if the stragglers have not responded.
-	// `since` is how long the step had been running when all nodes except the stragglers had
-	// responded.
+	// `since` is the time at which only the stragglers had yet to respond. It is measured from the
+	// start of the step.
 	since time.Duration
 }
 

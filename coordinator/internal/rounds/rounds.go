@@ -60,8 +60,8 @@ type Config struct {
 
 	// Spooled, if not nil, is called for each verified update.
 	Spooled func(job string, r *state.Round, node string)
-	// CountUpdates is a callback for monitoring. It adds a number of updates to the counter for
-	// their outcome, which is "committed", "given_up" or "refused".
+	// CountUpdates is a callback for monitoring. It is told how many updates had a given outcome:
+	// "committed", "given_up" or "refused".
 	CountUpdates func(outcome string, updates int)
 }
 
@@ -100,7 +100,7 @@ type Rounds struct {
 	vectors      publicVectors
 	preparations preparations
 	waits        waitTimes
-	diskFailed   func(error) // logs a failure to write a blob, rate-limited
+	diskFailed   func(error) // logs a failed disk write; limits how often it logs
 
 	// lastStored caches the digest of the most recently stored model's weights, which avoids
 	// reading the model file again.

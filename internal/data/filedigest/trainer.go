@@ -86,9 +86,9 @@ type sources struct {
 	digests map[string]string
 }
 
-// addWord processes one word of the trainer's command by adding the file at path. If there is no
-// such file, it treats the word as shell code, like the argument of sh -c, and adds the files that
-// the code refers to.
+// addWord adds the files that one word of the trainer's command refers to. `path` is the word
+// interpreted as a file path. If that file exists, addWord adds it. Otherwise addWord treats the
+// word as shell code, like the argument of `sh -c`, and adds the files that the code refers to.
 func (s *sources) addWord(key, word, path string) (err error) {
 	if !IsFile(path) {
 		return s.addShell(word, s.dir)
@@ -110,8 +110,8 @@ func (s *sources) addWord(key, word, path string) (err error) {
 	return err
 }
 
-// add includes a file in the digest that is stored under the given key. It returns false if that
-// digest already includes the file.
+// add mixes a file's digest into s.digests[key]. It returns false if the file was already added
+// under that key.
 func (s *sources) add(key, path string) (bool, error) {
 	id := [2]string{key, realPath(path)}
 	if s.seen[id] {

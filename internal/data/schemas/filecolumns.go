@@ -7,13 +7,14 @@ func HasParts(s *Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Part != "" })
 }
 
-// IsOptional reports whether a row is valid without a value for column c. A value can be missing
-// because the file lacks the column or because the value was rejected, for example.
+// IsOptional reports whether a row is valid without a value for column c. That is true unless c is
+// a required column, a key column, an owner column or the label.
 func IsOptional(s *Schema, c *Column) bool {
 	return !c.Required && !c.Key && !c.Owner && c.Name != s.Label
 }
 
-// FillsPixel reports whether column k of an image schema gets its value from the row's image.
+// FillsPixel reports whether column k of an image schema is a pixel column, whose value is read
+// from the row's image.
 func FillsPixel(s *Schema, k int) bool {
 	return s.Columns[k].Name != s.Label && s.Columns[k].Feature()
 }

@@ -8,11 +8,12 @@ import (
 	"choir.example/internal/data/textvalue"
 )
 
-// A job chooses how columns are encoded as model inputs. Nodes store their schema without that
-// choice, so jobs with different encodings can use the same rows. A job works with a view of the
-// schema: a copy that also holds the chosen encoding. The view has the same serialised form and
-// digest as the schema, but different features and statistics. A model file records the encoding as
-// part of its statistics.
+// Each job chooses an encoding, which converts columns to model inputs. The schema that nodes store
+// does not include the encoding, so jobs with different encodings can use the same rows.
+//
+// A job works with a view of the schema, which is a copy that also holds the job's encoding. A view
+// has the same serialised form and digest as the schema, but different features and statistics. A
+// model file records the encoding as part of its statistics.
 
 // Kinds of model inputs, for [Schema.WithInputs].
 const (
@@ -36,9 +37,9 @@ const (
 const (
 	maxBins  = 255
 	maxRamps = 16
-	// rampsInAll limits the size of the piecewise encoding, which keeps the model and updates of a
-	// wide table small. This number of linear segments (ramps) is divided among the numeric
-	// columns.
+	// rampsInAll is the number of linear segments (ramps) that the piecewise encoding divides among
+	// all numeric columns. This limit keeps the model and its updates small, even if the table has
+	// many columns.
 	rampsInAll = 2048
 )
 
@@ -47,7 +48,7 @@ const (
 type view struct {
 	ramps, bins int    // maximum number of linear segments, or of bins, per numeric column
 	raw         string // InputsRaw or InputsRawNaN
-	// `texts` is true if the model receives the stored text of text columns (the encoding
+	// `texts` is true if text columns are passed to the model as their stored text (see
 	// textvalue.Inputs). All other columns then use the standard encoding.
 	texts bool
 }
@@ -115,8 +116,8 @@ type Bin struct {
 	Ordered bool // whether a higher bin holds higher values
 }
 
-// Bins describes each model input if the schema's inputs are [InputsBins]. Otherwise it returns
-// nil.
+// Bins returns a description of each model input. It returns nil unless the schema uses the
+// encoding [InputsBins].
 func (s *Schema) Bins() (bins []Bin) {
 	if s.view.bins == 0 {
 		return nil

@@ -10,22 +10,24 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Totals detects rows of totals among the unparsed rows of a table. It recognises them by their
-// sums, so it works in any language. Small numbers can add up by chance, so each candidate row gets
-// a score: -log10 of the probability of a chance match. The score depends on how many digits match,
-// how many rows were summed, and whether the row differs from the rest in other ways.
+// Totals detects rows of totals in a table, such as the last row of a sales report. It compares
+// each row with the sums of the other rows, so it works in any language.
+//
+// A row can match a sum by chance, so each candidate row gets a score: -log10 of the probability of
+// a chance match. The score depends on how many digits match, how many rows were summed, and
+// whether the row looks different from the other rows.
 type Totals struct {
 	names   []string
 	comma   bool
 	columns []columnSums
 	rows    int // number of rows other than totals, capped at profiledRows
 	seen    int // number of rows seen
-	last    int // row number of the table's last row; 0 if unknown
+	last    int // total number of rows in the table; 0 if unknown
 	values  []float64
 
-	opening error // error that reports the first row as a total; nil if there is none
-	// first holds the table's first row if it might be the total of the rows below. The End method
-	// checks it once all rows have been summed.
+	opening error // non-nil if the table's first row is a total
+	// `first` holds the table's first row if it might be the total of the rows below. Totals.End
+	// checks that row once all rows have been summed.
 	first []string
 	// wordIsCommon is true if an ordinary row contained a word such as Total. Such words then no
 	// longer count as evidence of a total.
@@ -48,7 +50,8 @@ type columnSums struct {
 const (
 	minEvidence = 7
 	// wordEvidence is added to a row's score if a cell holds only a word such as "Total". If the
-	// cell has other words too, as in "Colgate Total", the smaller gapEvidence is added instead.
+	// cell has other words too, as in "Colgate Total", a smaller amount (gapEvidence) is added
+	// instead.
 	wordEvidence = 5
 	// gapEvidence is added if the row lacks a value that all other rows have, or has text in a
 	// column of numbers.
@@ -56,14 +59,14 @@ const (
 	positionEvidence = 1.5
 )
 
-// NewTotals returns a detector of total rows for a table with the given column names. The other
+// NewTotals returns a detector for rows of totals in a table with the given column names. The other
 // arguments are:
 //
 //   - comma: true if numbers use a decimal comma.
 //   - ahead: the table's first non-blank rows.
 //   - whole: true if `ahead` holds all rows of the table.
-//   - eager: true to treat the first row as a total as soon as it exceeds the sum of many following
-//     rows. If false, the End method compares it with the sum of all rows.
+//   - eager: true if the first row counts as a total whenever it exceeds the sum of the other rows
+//     in `ahead`. If false, a doubtful first row is checked later, by Totals.End.
 func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) *Totals {
 	fresh := func() *Totals {
 		return &Totals{names: names, comma: comma, columns: make([]columnSums, len(names)),
@@ -78,14 +81,14 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	}
 	rest.last = max(0, t.last-1)
 	for _, row := range ahead[1:] {
-		// Ignore the error. It only means that this row is a total, and rest.Row has left it out of
-		// the sums.
+		// An error here only means that this row is a total and was left out of the sums, so ignore
+		// it.
 		_ = rest.Row(row)
 	}
 	rest.read(ahead[0])
 	if whole {
-		// In a table of just two equal rows, either row looks like the total of the other. In so
-		// small a table, check the first row only if it has a word such as "Total".
+		// In a table of just two equal rows, either row looks like the total of the other. So if
+		// the table has only two rows, check the first one only if it has a word such as "Total".
 		if rest.rows > 1 || hasTotalWord(ahead[0]) {
 			t.opening = rest.check(ahead[0], true, "below")
 		}
@@ -224,8 +227,8 @@ func (t *Totals) add(fields []string) {
 // are "above" or "below" this row.
 func (t *Totals) check(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
-	// These count the columns that were compared with their sums (tried), and those that matched
-	// (agree).
+	// `tried` counts the columns that were compared with their sums. `agree` counts the columns
+	// that matched.
 	tried, agree := 0, 0
 	for k := range t.columns {
 		c, x := &t.columns[k], t.values[k]
@@ -255,8 +258,8 @@ func (t *Totals) check(fields []string, edge bool, where string) error {
 	}
 	word, gap := !t.wordIsCommon && hasTotalWord(fields), t.gap(fields)
 	alone := word && hasOnlyTotalWord(fields)
-	// Matches in columns other than the best one count only half, because columns such as quantity
-	// and amount are correlated.
+	// The best-matching column contributes its full score. The other columns contribute only half
+	// of theirs, because columns such as quantity and amount are correlated.
 	evidence += others/2 +
 		wordEvidence*float64(oneIf(alone)) + gapEvidence*float64(oneIf(gap || word && !alone)) +
 		positionEvidence*float64(oneIf(edge))
@@ -291,8 +294,8 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 {
 		return 0
 	}
-	// The more rows were summed, the less likely a match is to be chance. Reduce the row count if
-	// positive and negative values cancel out.
+	// A chance match is less likely if many rows were summed, so the row count raises the score.
+	// Use a lower row count if positive and negative values cancel out.
 	rows := max(1, math.Abs(sum)/c.size*float64(c.n))
 	digits := math.Log10(math.Abs(x) / (2 * room))
 	// If one value dominates the sum, a cell that merely repeats that value matches the sum's
@@ -303,8 +306,8 @@ func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
 	for round := math.Abs(x); decimals == 0 && round >= 10 && math.Mod(round, 10) == 0; round /= 10 {
 		digits--
 	}
-	// If all values in the column are equal, their sum depends only on the number of rows. Matching
-	// digits are then weak evidence, so limit their score.
+	// If all values in the column are equal, their sum depends only on the number of rows. A cell
+	// that matches such a sum is weak evidence of a total, so limit its score.
 	if c.size >= c.largest*float64(c.n)*(1-1e-9) {
 		digits = min(digits, math.Log10(rows))
 	}

@@ -13,9 +13,9 @@ const bandsPerLogit = 16
 // bandEdges merges the bins of a histogram of predicted scores into wider bins, called bands. It
 // returns the index of the first bin of each band, followed by the end of the last band.
 //
-// The j-th bin from the middle starts at the logit j / (half - j), where half is half the number of
-// bins. Bins near the middle are therefore finer than necessary, and are merged. The outer bins
-// matter for rare labels, and stay separate.
+// With n bins, the j-th bin from the middle starts at the logit j / (n/2 - j). Bins near the middle
+// are therefore narrower than necessary, and are merged. The outer bins matter for rare labels, and
+// stay separate.
 func bandEdges() (edges []int) {
 	const half = model.Bins / 2
 	band := func(j int) int { return bandsPerLogit * j / (half - j) }

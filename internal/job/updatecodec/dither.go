@@ -22,7 +22,7 @@ type updatePass struct {
 // dither returns the random generator for the stochastic rounding of the update.
 //
 // The random numbers must be secret. If a node's values are far smaller than the rounding step,
-// most of them round to zero, and the random numbers determine the exceptions. A coordinator that
+// most of them round to zero. The random numbers determine which values do not. A coordinator that
 // knew every node's random numbers could therefore find coordinates of the sum that come from a
 // single node.
 //

@@ -17,49 +17,50 @@ type Round struct {
 	Masks mechanism.Masks
 	// Limit is the largest magnitude of a vector's coordinate.
 	Limit int64
-	// Tally provides the ranges of the vector's values if nodes send counts, such as tree
-	// histograms, instead of parameter changes. These ranges are tighter than Limit, which makes
-	// masked updates smaller. Tally is nil in other rounds.
+	// Tally is nil unless nodes send counts, such as tree histograms, instead of parameter changes.
+	// It gives the range of each count. These ranges are narrower than the general bound
+	// (Round.Limit), so masked updates need fewer bits.
 	Tally family.Bounded
 	// WeightCap is the job's weight_cap setting. It applies to rounds in which nodes send counts,
-	// such as tree histograms. In such a round, a node announces an upper bound on how many
-	// examples it has. The bound is at most WeightCap; a node that may exceed WeightCap announces
-	// no bound.
+	// such as tree histograms. In such a round, each node announces an upper bound on its number of
+	// examples. The bound is at most WeightCap. A node that may use more examples than that
+	// announces no bound.
 	WeightCap int64
-	// Means is true if the update's scalars are averaged over the nodes, as in training rounds.
-	// Each scalar is then split into a high and a low part, and both parts are multiplied by the
+	// `Means` is true if the update's scalars are averaged over the nodes, as in training rounds.
+	// Each scalar is then split into its high and low bits, and both parts are multiplied by the
 	// update's weight.
 	Means bool
-	// Counts is the number of an update's trailing scalars that hold numbers of examples, such as
-	// histogram bins. These scalars cannot exceed the update's weight, so they need fewer bits than
-	// the others.
+	// `Counts` says how many scalars at the end of an update are example counts, such as histogram
+	// bins. An example count cannot exceed the update's weight, so it needs fewer bits than the
+	// other scalars.
 	Counts int
 	// Outputs is the number of outputs of the evaluated model.
 	Outputs int
-	// SeparateEvaluations is true if the evaluations are masked separately from the rest of the
-	// update, and are summed only over the node's fixed set.
+	// SeparateEvaluations is true if a node masks its evaluation results separately from the rest
+	// of its update. These results are then summed over the node's fixed set instead of its whole
+	// group.
 	SeparateEvaluations bool
 
 	// Adaptive is true if this round may compress updates with the adaptive codec. It is false if
-	// the job does not use that codec. It is also false if repeating the round would leak
-	// information (see isDeterministic), because a compressed sum can overflow and force a repeat.
-	// [Round.Rotates] checks further conditions.
+	// the job does not use that codec. A compressed sum can overflow, and the round must then be
+	// repeated. Adaptive is therefore also false if a repeated round would leak information (see
+	// isDeterministic). [Round.Rotates] checks further conditions.
 	Adaptive bool
-	// Steps holds one quantisation step size per vector, for compression. Each is given as an
-	// exponent, and has passed intcodec.CheckStep. If Steps is empty, the vectors are sent
-	// uncompressed.
+	// `Steps` holds the quantisation step size with which each vector is compressed. Each size is
+	// stored as an exponent that intcodec.CheckStep has validated. If the slice is empty, the
+	// vectors are sent uncompressed.
 	Steps []int32
 	// Spacing is the distance between adjacent points of the vectors' quantisation grid.
 	Spacing float64
-	// Number is the round number. It seeds the random rotation that all nodes apply to their
-	// vectors before compressing them.
+	// Number is the round number. Nodes apply a random rotation to their vectors before compressing
+	// them, and this number seeds that rotation.
 	Number uint64
 
 	banded    bool     // whether adjacent bins of evaluation histograms are merged; see bandEdges
 	members   []uint64 // weights of all members of the group; set by ForGroup
 	threshold int
-	// `public` is an upper bound on the node's number of examples. The node announces it in rounds
-	// that sum counts, such as tree histograms. SetPublicWeight sets it.
+	// `public` is the upper bound that the node announces for its number of examples. It is used in
+	// rounds in which nodes send counts, such as tree histograms. See SetPublicWeight.
 	public uint64
 }
 

@@ -24,9 +24,9 @@ import (
 // length.
 type Matrix struct {
 	Header []string // nil if the file has no header
-	// `first` holds the original text of a CSV file's first line. If the header consists of
-	// numbers, it is initially parsed as a data row. TakeHeader needs the text to turn that row
-	// into the header.
+	// `first` holds the fields of a CSV file's first line, as text. A header that consists of
+	// numbers is initially mistaken for a data row. The TakeHeader method uses this text to correct
+	// that mistake.
 	first []string
 	Rows  [][]float32
 }
@@ -120,8 +120,9 @@ func parseCSV(file []byte) (*Matrix, error) {
 	}
 }
 
-// TakeHeader turns the first row into the header in two cases: if the row lists the given classes
-// in any order, or if it holds the column numbers 0, 1, 2, …, as pandas writes them.
+// TakeHeader turns the first row into the header if the row looks like one. That is the case if the
+// row lists the given classes in any order. It is also the case if the row holds the column numbers
+// 0, 1, 2, …, as pandas writes them.
 func (m *Matrix) TakeHeader(classes []string) {
 	counts := m.first != nil
 	for i, text := range m.first {
@@ -133,8 +134,9 @@ func (m *Matrix) TakeHeader(classes []string) {
 	}
 }
 
-// ReorderColumns sorts the columns into the order of classes if the header contains the class
-// names. Other headers, such as p0,p1, are ignored.
+// ReorderColumns reorders the matrix's columns to match the given list of classes. It identifies
+// each column by the class name in the header. It does nothing if the header has no class names, as
+// in "p0,p1".
 func (m *Matrix) ReorderColumns(classes []string) error {
 	var from []int
 	for _, class := range classes {

@@ -25,9 +25,9 @@ const (
 	// maxLeafValues limits the total number of values in a tree's leaves. A leaf has one value per
 	// model output, so a label with many classes gets shallower trees.
 	maxLeafValues = 2048
-	// maxColumns limits the number of columns that a tree may split on. A tree needs one histogram
-	// for each pair of a column and a raw model output (margin), and maxHistograms limits the
-	// number of those pairs.
+	// maxColumns limits the number of columns that a tree may split on. maxHistograms limits the
+	// tree's number of histograms, which is its number of columns times the number of raw model
+	// outputs.
 	maxColumns, maxHistograms = 64, 256
 	// maxTreeWork limits the cost of growing one tree, measured as rows × columns × raw model
 	// outputs. Above the limit, the tree is trained on a sample of the rows.
@@ -230,9 +230,9 @@ func (b *booster) bestSplit(histogram, sum []gradient) split {
 			try(j, h, b.byValue(order[:0], h, len(c.Values)+1))
 			continue
 		}
-		// Try every threshold of a numeric column, by moving its bins to the right child from the
-		// highest bin down. Missing values (bin 0) stay in the left child. If there are any, try
-		// again with them in the right child.
+		// Try every threshold of a numeric column. To do so, move its bins to the right child one
+		// at a time, starting with the highest. Missing values (bin 0) stay in the left child. If
+		// there are missing values, repeat the search with them in the right child.
 		descending := append(order[:0], 0)
 		for bin := len(c.Values) + 1; bin > 0; bin-- {
 			descending = append(descending, uint8(bin))
@@ -260,9 +260,10 @@ func (b *booster) gain(sum, right []gradient) (gain float32) {
 	return gain
 }
 
-// byValue sorts the non-empty bins of a categorical column by the leaf value that each would get,
-// and appends them to order. Only splits along that order then need to be tried (Fisher, 1958). If
-// the model has several raw outputs (margins), it sorts by the one with the highest gain.
+// byValue appends the non-empty bins of a categorical column to `order`, sorted by the leaf value
+// that each bin would get. The caller then needs to try only the splits between adjacent bins
+// (Fisher, 1958). If the model has several raw outputs, the leaf values come from the output with
+// the highest gain.
 func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
 	k, margin, maxGain := b.label.Margins, 0, float32(0)
 	for m := 0; m < k && k > 1; m++ {

@@ -33,8 +33,8 @@ func TrackSources(t testing.TB, packages ...string) {
 	}
 }
 
-// TrackFiles makes the test's cached result depend on all files below a directory, and returns its
-// absolute path.
+// TrackFiles makes the test's cached result depend on all files below a directory. It returns the
+// directory's absolute path.
 func TrackFiles(t testing.TB, dir string) string {
 	t.Helper()
 	dir, err := filepath.Abs(dir)

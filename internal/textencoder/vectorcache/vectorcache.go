@@ -87,8 +87,8 @@ func Decode(encoded []byte, dim int) Block {
 // Progress reports how many of a table's training and validation rows have been encoded.
 type Progress struct {
 	Rows int `json:"rows"`
-	// Left is the number of rows that remain to be encoded. Rows are stored in blocks, and every
-	// row of a partly encoded block is counted.
+	// `Left` is the number of rows that remain to be encoded. Rows are stored in blocks. If a block
+	// is only partly encoded, all its rows count as remaining.
 	Left int `json:"left"`
 	Cut  int `json:"cut"` // number of encoded rows whose text was truncated
 }

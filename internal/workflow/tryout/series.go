@@ -23,10 +23,10 @@ const (
 	// A time series should have only one row per time step. maxRepeatShare is the maximum fraction
 	// of rows that may duplicate a time step of their series.
 	maxRepeatShare = .02
-	// Rows count as time series only if enough of them have a row of the same series at the
-	// previous time step. minRegularShare is the required fraction. It is low because shops omit
-	// days without sales. Frequent events at random times can also reach this fraction, but they
-	// are rejected because too many share a time step (see maxRepeatShare).
+	// In a time series, a row usually follows another row of its series by exactly one time step.
+	// minRegularShare is the minimum fraction of such rows. It is low because shops omit days
+	// without sales. Frequent events at random times can also reach this fraction, but a separate
+	// check rejects them (see maxRepeatShare).
 	minRegularShare = .3
 	minSteps        = 8 // minimum number of time steps in a series
 
@@ -187,9 +187,9 @@ type seriesSearch struct {
 	rows  []int   // indices of the records to use, newest first within each node
 }
 
-// best searches for the columns that identify time series. It extends the columns in `key` with
-// every combination of additional candidates; `more` is the number to add. It returns the
-// combination with the highest score from s.regularity, and reports whether that score reaches
+// best searches for the columns that identify time series. It tries every way of adding exactly
+// `more` candidate columns to the columns in `key`, and scores each combination with s.regularity.
+// It returns the combination with the highest score, and whether that score reaches
 // minRegularShare.
 func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyColumn, found bool) {
 	highest := 0.0
@@ -210,8 +210,8 @@ func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyCol
 }
 
 // regularity measures how well the columns in `key` divide the rows into time series. It returns
-// the fraction of rows whose series also has a row at the next time step. It returns 0 if too many
-// rows share both their series and their time step with another row.
+// the fraction of rows whose series also has a row at the next time step. A series should have only
+// one row per time step, so the result is 0 if there are too many duplicates.
 func (s seriesSearch) regularity(key []keyColumn) float64 {
 	reached := map[seriesKey]int32{}
 	repeats, regular, rows := 0.0, 0.0, float64(len(s.rows))
@@ -231,9 +231,9 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 	return regular / rows
 }
 
-// chooseWindow sets s.Window, the number of recent rows of a series that the baseline averages. It
-// uses only the rows that precede the test rows (`older`). It holds out the newest of these, and
-// picks the window size that predicts the held-out rows best.
+// chooseWindow sets s.Window, the number of recent rows of a series that the baseline averages. The
+// `older` argument holds the rows that precede the test rows. chooseWindow holds out the newest
+// rows in `older`, and picks the window size that predicts them best.
 func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	histories, lowest := historiesOf(schema, older), math.Inf(1)
 	for _, window := range []int{7, 14, 28, 56} {

@@ -12,9 +12,9 @@ import (
 // output (Jacob et al. 2018, §2.1; Krishnamoorthi 2018, §3.1): w ≈ Scales[o]·Weights[o]. Embedding
 // tables have one scale for each row. All other tensors stay float32.
 type Int8Tensor struct {
-	// Weights is a matrix with one row per output and one column per input. The tensor's last axis
-	// therefore comes first here, except in embedding tables, which keep their order. Weights is
-	// nil if the tensor stays float32.
+	// Weights is a matrix with one row per output and one column per input. The outputs are the
+	// last axis of the original tensor, so this matrix is its transpose. Embedding tables are not
+	// transposed. Weights is nil if the tensor stays float32.
 	Weights []int8
 	Scales  []float32 // one finite scale per output or table row; nil if the tensor stays float32
 	Floats  []float32 // the values of a tensor that stays float32

@@ -38,7 +38,8 @@ func (b *builder) castToBool(v value) (value, error) {
 }
 
 func castLike(c *call) (value, error) {
-	// The importer does not track integer types, so it cannot determine which one to cast to.
+	// Reject a cast to an integer type. The importer does not distinguish between integer types, so
+	// it cannot tell which one is wanted.
 	if !c.args[1].float {
 		return value{}, unsupported("a cast to an integer type")
 	}

@@ -93,10 +93,12 @@ func firstOutputs(n int) (to []outputMapping) {
 	return to
 }
 
-// forBoolean returns the mapping from the graph's n outputs to the logit of a boolean label being
-// true. If the graph has two classes, the second normally means true. The caller can override this
-// by naming the positive class. If the caller names neither class, a first class with a name such
-// as "true" or "yes" is taken as the positive one.
+// forBoolean returns the mapping that converts the graph's n outputs to one logit for a boolean
+// label. If the graph has two named classes, it must decide which one means true:
+//
+//   - If `positive` names one of the classes, that class means true.
+//   - Otherwise, the first class means true if it has a name such as "true" or "yes".
+//   - Otherwise, the second class means true.
 func forBoolean(n int, classes []string, positive string) ([]outputMapping, error) {
 	if n > 2 {
 		return nil, fmt.Errorf("the label is a boolean, but the graph has %d outputs; export the graph "+

@@ -36,11 +36,12 @@ func treeInputSchema(s *schemas.Schema) (*schemas.Schema, error) {
 }
 
 // ForSchema imports a graph that reads a schema's raw values and predicts its label. `t` must hold
-// statistics for the schema that RawInputSchema returns. `positive` names the graph's output class
-// that means true, and may be empty.
+// statistics for the schema that RawInputSchema returns. For a boolean label, `positive` names the
+// graph's output class that means true. It may be empty.
 //
-// The graph normally receives each category as an index. For the columns named in `codes`, it
-// instead receives the category's name parsed as a number.
+// The graph normally receives a category as its index in the schema. For the columns listed in
+// `codes`, the category's name is parsed as a number instead, so the graph receives 205 for the
+// category "205".
 func ForSchema(
 	g *onnxfile.Graph, t *schemas.Statistics, positive string, codes ...string,
 ) (Result, error) {

@@ -5,15 +5,17 @@ import (
 	"choir.example/model/kernel"
 )
 
-// clippedLayer wraps a layer with the state that DP-SGD needs to clip its gradients. The backward
-// pass is split in two. backwardDeltas computes the gradients with respect to the layer's outputs
-// and inputs for all examples in the chunk. addGradient computes the parameter gradient for a range
-// of these examples.
+// clippedLayer wraps a layer with the state that DP-SGD needs to clip its gradients. Its backward
+// pass is split into two methods:
+//
+//   - backwardDeltas computes the gradients with respect to the layer's outputs and inputs, for
+//     several examples at once.
+//   - addGradient then computes the parameter gradient for a range of these examples.
 type clippedLayer struct {
 	*node
 	all *pass // buffers for all examples that are processed together (the chunk)
-	// `part` is a view of the buffers for a range of examples. Each call of l.examples overwrites
-	// it.
+	// `part` holds the layer's buffers, restricted to a range of examples. It is overwritten each
+	// time the method `examples` is called.
 	part pass
 	// linear is the layer without its activation function. It is nil if DP-SGD cannot clip this
 	// kind of layer.
@@ -64,8 +66,8 @@ func newClippedLayer(n *node, all *pass) clippedLayer {
 		l.linear, l.reads = v, newTableReads(v)
 		all.rows.clear()
 	default:
-		// If gradients flow through this frozen layer, run it in training mode. Only then does its
-		// forward pass save the values that its backward pass needs.
+		// If gradients flow through this frozen layer, run the layer in training mode. In that
+		// mode, the forward pass saves the values that the backward pass needs.
 		if l.part.train = n.frozen && n.needsGrad; l.part.train {
 			l.saved = make([]float32, len(all.out)/n.width*n.scratch(1))
 		}
@@ -108,9 +110,12 @@ func (l *clippedLayer) examples(from, to int) *pass {
 }
 
 // each calls f one or more times to process n examples. It groups the examples so that
-// floating-point rounding is the same for all of them. If the layer's matrix product has one row
-// per example, f is called once, with the batch padded to `padded` rows (see kernel.EvenRows). For
-// other matrix products, f is called once per example.
+// floating-point rounding is the same for all of them:
+//
+//   - If the layer has no matrix product, f is called once for all examples.
+//   - If the matrix product has one row per example, f is also called once, but the batch is padded
+//     to `padded` rows (see kernel.EvenRows).
+//   - Otherwise f is called once per example.
 func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	switch {
 	case l.size() == 0 || l.table != nil:
@@ -125,7 +130,7 @@ func (l *clippedLayer) each(n, padded int, f func(*pass)) {
 	}
 }
 
-// forwardChunk runs the forward pass for n examples of the chunk.
+// forwardChunk runs the layer's forward pass for n examples.
 func (l *clippedLayer) forwardChunk(n, padded int) { l.each(n, padded, l.forward) }
 
 // backwardDeltas runs the backward pass for n examples, skipping the parameter gradient.
@@ -219,8 +224,8 @@ func (l *clippedLayer) scale(sum []float32, from, to int, factor float32) {
 	kernel.Scale(l.all.dout[from*l.width:to*l.width], factor)
 }
 
-// addScaled adds the parameter gradient of the examples in l.scaled to sum. Their clipping factors
-// have already been applied.
+// addScaled adds the parameter gradient of a range of examples (l.scaled) to `sum`. These examples
+// have already been multiplied by their clipping factors.
 func (l *clippedLayer) addScaled(sum []float32) {
 	l.addGradient(sum, l.scaled.From, l.scaled.To)
 	l.scaled = flat.Range{}

@@ -30,7 +30,7 @@ func gruForward(s step) {
 		} else {
 			copy(out, s.prevOut[i*h:][:h])
 		}
-		kernel.Axpy(out, -1, n) // h = n + z·(h' - n)
+		kernel.Axpy(out, -1, n) // out = n + z·(previous output - n)
 		kernel.Multiply(out, out, gates[:h])
 		kernel.Add(out, out, n)
 	}
@@ -49,9 +49,9 @@ func gruBackward(s step) {
 	}
 }
 
-// gruRowBackward runs the backward pass for one example. It replaces n, z, r and q with the
-// gradients of their pre-activation sums. It adds to lastDout the gradient that flows directly to
-// the previous output, bypassing the gates.
+// gruRowBackward runs the backward pass of a GRU cell for one example. It replaces n, z, r and q
+// (see gruCell) with the gradients of their pre-activation sums. Part of the gradient bypasses the
+// gates and flows directly to the previous time step's output. That part is added to lastDout.
 func gruRowBackward(n, z, r, q, dh, last, lastDout []float32) {
 	size := len(dh)
 	n, z, r, q = n[:size], z[:size], r[:size], q[:size]

@@ -21,7 +21,8 @@ type Optimiser struct {
 	// in Sutskever et al.); rmsprop (Hinton 2012, lecture 6e); adam (Kingma and Ba 2015, Algorithm
 	// 1); adamw (Loshchilov and Hutter 2019, Algorithm 2); or adagrad (Duchi et al. 2011).
 	Kind string `json:"kind,omitempty" yaml:"kind"`
-	// The momentum coefficient for momentum and nesterov, in [0, 1). The default is 0.9.
+	// The momentum coefficient, in [0, 1). It applies only to the optimisers momentum and nesterov.
+	// The default is 0.9.
 	Momentum float64 `json:"momentum,omitempty" yaml:"momentum" usual:"0.9"`
 	// The decay rate of the first moment for adam and adamw. The default is 0.9.
 	Beta1 float64 `json:"beta1,omitempty" yaml:"beta1" usual:"0.9"`
@@ -66,8 +67,8 @@ func (o Optimiser) Validate() error {
 	for _, f := range []struct {
 		name  string
 		value float64
-		// The `above` field is the lower bound as worded in error messages, such as "above 0". The
-		// value 0 itself is always accepted, because it selects the default.
+		// `above` is the text that describes the setting's lower bound in error messages, such as
+		// "above 0". A setting of 0 is still accepted, because 0 selects the default.
 		above string
 	}{{"momentum", o.Momentum, "above 0"}, {"beta1", o.Beta1, "above 0"},
 		{"beta2", o.Beta2, "above 0"}, {"epsilon", o.Epsilon, "above 0"},

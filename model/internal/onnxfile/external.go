@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// external reads the given number of bytes of tensor data from an external file. The map holds the
+// external reads `size` bytes of tensor data from an external file. The `where` map holds the
 // tensor's external_data entries, such as the location of the file.
 func (r *reader) external(where map[string]string, size int64) []byte {
 	name := strings.TrimPrefix(where["location"], "./")
@@ -37,12 +37,12 @@ func (r *reader) readExternal(name string, where map[string]string, size int64) 
 	if r.externalBudget -= size; r.externalBudget < 0 {
 		return nil, errTooLarge
 	}
-	info, err := fs.Stat(r.dir, name) // stat first, because opening a named pipe would block
+	info, err := fs.Stat(r.dir, name) // call Stat first, because opening a named pipe would block
 	if err != nil {
 		return nil, fmt.Errorf("%w; copy this file into the model's directory", err)
 	}
-	// Limit the total bytes read to the file's size. Otherwise overlapping tensors could make a
-	// small file use unbounded memory.
+	// Do not read more bytes in total than the file contains. Otherwise many tensors could refer to
+	// the same bytes, and a small file could use unbounded memory.
 	r.externalRead[name] += size
 	if !info.Mode().IsRegular() || offset > info.Size()-size || r.externalRead[name] > info.Size() {
 		return nil, errors.New("the file is too short or is not a regular file; export the model again")

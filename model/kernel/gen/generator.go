@@ -162,7 +162,7 @@ func (g *generator) dataWords(bits uint32) operand.Mem {
 func (g *generator) setMask(n reg.Register) {
 	if g.wide() {
 		bits, lanes, k := g.GP64(), g.GP64(), g.K()
-		g.MOVQ(operand.I32(16), lanes) // clamp n, because BZHIQ reads only its low byte
+		g.MOVQ(operand.I32(16), lanes) // limit n to 16, because BZHIQ reads only n's low byte
 		g.CMPQ(n, lanes)
 		g.CMOVQLT(n, lanes)
 		g.MOVQ(operand.I32(-1), bits)
@@ -255,7 +255,8 @@ func (g *generator) choose(predicate int, y, x operand.Op, yes, no, dst reg.Regi
 	g.VBLENDVPS(m, yes, no, dst)
 }
 
-// Predicates of VCMPPS and VCMPPD, read as x OP y. The first three are false if an operand is NaN.
+// These constants select the comparison that the instructions VCMPPS and VCMPPD perform. For
+// example, `less` tests x < y. The first three comparisons are false if an operand is NaN.
 const (
 	equal     = 0
 	less      = 17

@@ -142,7 +142,8 @@ func (g *generator) elementwise() {
 		zero := g.zero()
 		return func(w *walk) {
 			v := w.get("x")
-			// VMAXPS returns its first operand if either is NaN, so a NaN in v is preserved.
+			// If either operand is NaN, VMAXPS returns the first operand. A NaN in v is therefore
+			// preserved.
 			g.VMAXPS(v, zero, v)
 			w.put(v, "dst")
 		}

@@ -37,8 +37,8 @@ type Column struct {
 // columns that Watched returns.
 type Sample struct {
 	Values []float64 // in row-major order
-	// Invalid is, for each column, the fraction of values that were unknown or out of range. In
-	// Values, unknown values appear as missing, and out-of-range values are clipped.
+	// `Invalid` holds, for each column, the fraction of values that were unknown or out of range.
+	// Sample.Values stores an unknown value as missing, and clips an out-of-range value.
 	Invalid []float64
 	Enough  bool // whether the sample is large enough to raise an alert
 }
@@ -123,8 +123,9 @@ func (r *columnReference) histogram(values []float64, stride int) []float64 {
 func (r *columnReference) distance(shares []float64) (drift float64, how string) {
 	missing := shares[0] - r.shares[0]
 	how = "shares"
-	// `below` is the fraction of new values in or below the current bin, minus the same fraction in
-	// the reference. `above` is the corresponding difference for the values above the bin.
+	// `below` and `above` compare the new values with the reference. `below` is the increase in the
+	// fraction of values that fall in the current bin or a lower one. `above` is the increase in
+	// the fraction that falls in a higher bin.
 	below, above := 0., -missing
 	for k := 1; k < len(shares); k++ {
 		more := shares[k] - r.shares[k]
@@ -144,7 +145,7 @@ func (r *columnReference) distance(shares []float64) (drift float64, how string)
 	switch {
 	case missing >= drift/2 && missing > 0:
 		how = "missing"
-	// The main change is that fewer values are missing. Report that as changed frequencies
+	// The drift is mainly due to a drop in missing values. Report it as a change in frequencies
 	// ("shares"), not as higher or lower values.
 	case -missing >= drift/2:
 		how = "shares"
@@ -156,10 +157,10 @@ func (r *columnReference) distance(shares []float64) (drift float64, how string)
 // an alert. There are two special cases:
 //
 //   - A column that is constant for a whole day, such as the weather, always shows high drift. It
-//     raises an alert only if its values go missing or out of range.
-//   - If every row has the more common value of a boolean label, the measured drift is small. This
-//     still raises an alert, because no metric can be computed on a single class, so nothing else
-//     would reveal the problem.
+//     raises an alert only if its values are missing or out of range.
+//   - A boolean label may be stuck at its more common value. The measured drift is then small, but
+//     an alert is still raised. Model metrics cannot reveal this problem, because they need rows of
+//     both classes.
 func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool {
 	const unlikely = 1e-5
 	stuck := slices.Max(shares) > 1-.5/float64(rows) &&
@@ -169,12 +170,12 @@ func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool 
 }
 
 // isDailyConstant reports whether a column may have one value for a whole day, as a holiday flag or
-// the weather does. Boolean columns are assumed to be of this kind. So is a column in which all new
-// rows have the same value, if that value is not unusual in the training data.
+// the weather does. It assumes this for boolean columns. It also assumes this if all new rows have
+// the same value, and that value is normal in the training data.
 //
-// These columns need a special case because the alert thresholds may be too low for them. The
-// thresholds are measured on blocks of consecutive training rows, and these blocks reflect daily
-// variation only if the table is sorted by time.
+// The usual alert thresholds may be too low for such columns. The thresholds are measured on blocks
+// of consecutive training rows, so they allow for day-to-day variation only if the table is sorted
+// by time.
 func (r *columnReference) isDailyConstant(shares []float64) bool {
 	const common = .05
 	top := slices.Index(shares, slices.Max(shares))

@@ -21,9 +21,10 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Identity holds the node's credentials in its federation. It is stored encrypted. The key is saved
-// before it is certified, so that enrolment can be retried with the same token if the response is
-// lost.
+// Identity holds the node's credentials in its federation. It is stored encrypted.
+//
+// The node saves its private key before it requests a certificate. If the response is lost, the
+// node can therefore retry with the same key and join token.
 type Identity struct {
 	Name      string
 	Key       ed25519.PrivateKey
@@ -132,8 +133,8 @@ func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err 
 		return err
 	}
 	// If the saved root certificates are lost, treat the roster as lost too. Otherwise the node
-	// would trust the root from its enrolment, which may since have been replaced. Whoever holds
-	// that old root key could then replace the roster, by signing a false record that the
+	// would fall back to the root certificate from its enrolment, which may be outdated. Anyone
+	// with that old root key could then give the node a false roster, by signing a claim that the
 	// coordinators were restored from backup.
 	id.Roster.lost = cmp.Or(id.Roster.lost, id.Roots.lost)
 	return nil

@@ -15,9 +15,9 @@ import (
 const rootsFile = "roots"
 
 // Roots stores the root certificates that the node has received since it enrolled. Each root is
-// certified by its predecessor. Coordinators present all of them in every TLS handshake, so the
-// node can catch up on several rotations at once. The node trusts only the newest root, so the
-// holder of an older root key cannot make it switch back.
+// certified by its predecessor. Coordinators present all roots in every TLS handshake, so the node
+// can catch up on several key rotations at once. The node trusts only the newest root. An older
+// root key therefore cannot be used to make the node switch back.
 type Roots struct {
 	file sealedfile.Mirrored
 	log  *slog.Logger
@@ -90,9 +90,9 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	if next.Len() == b.roots.Len() {
 		return
 	}
-	// The saved root certificates were lost, and replacing them on disk requires a new join token.
-	// Keep the certificates that were just received in memory, so that the node can still connect
-	// and report the loss.
+	// If the saved root certificates were lost, replacing them on disk requires a new join token.
+	// Until then, keep the newly received certificates only in memory. The node needs them to
+	// connect and report the loss.
 	if b.lost != nil {
 		b.roots = next
 		return
@@ -100,7 +100,7 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	if err := b.save(next); err != nil {
 		b.log.Error("failed to save the new root certificate",
 			"root", seal.Fingerprint(next.Present().Raw), "error", err)
-		return // The next TLS handshake presents the certificate again, and saving is then retried.
+		return // Saving is retried at the next TLS handshake.
 	}
 	b.log.Warn("the federation has a new root certificate, signed by the old one",
 		"was", seal.Fingerprint(b.roots.Present().Raw), "is", seal.Fingerprint(next.Present().Raw))

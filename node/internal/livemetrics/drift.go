@@ -18,8 +18,8 @@ const (
 	// maxSampleRows limits the number of rows or prediction requests that one drift check samples.
 	maxSampleRows      = 1024
 	driftRetentionDays = 30 // how long a day's drift results are kept
-	// If too few rows arrived on a day to check for drift, the check also uses rows from earlier
-	// days. borrowedDays is the maximum number of such days.
+	// borrowedDays is how many days back a drift check may look for additional rows. The check uses
+	// earlier rows only if too few rows arrived on the day being checked.
 	borrowedDays = 14
 )
 
@@ -46,8 +46,8 @@ func (h *history) setColumns(c Columns) {
 	}), c)
 }
 
-// newestColumns returns the latest drift results for rows and for requests. It omits results older
-// than livequality.RecentDays.
+// newestColumns returns the latest drift result for new rows and the latest one for prediction
+// requests. It omits results that are more than livequality.RecentDays days old.
 func (h history) newestColumns(now time.Time) (all []Columns) {
 	for _, requests := range []bool{false, true} {
 		for _, c := range slices.Backward(h.Columns) {
@@ -65,9 +65,9 @@ func (h history) newestColumns(now time.Time) (all []Columns) {
 type reference struct {
 	*drift.Reference
 	release *model.Model
-	// `from` is the table snapshot that was used to compute the distributions, or nil if the node
-	// has no table. The snapshot is already closed. It is kept only to detect whether rows have
-	// been removed since then.
+	// `from` is the table snapshot from which the reference distributions were computed, or nil if
+	// the node has no table. The snapshot is already closed. It is kept only to detect whether any
+	// of its rows have been removed.
 	from *store.Snapshot
 }
 
@@ -81,9 +81,9 @@ type projection struct {
 	schema  *schemas.Schema
 	terms   *schemas.Terms
 	watched []int
-	// These slices hold the offsets of the columns that are checked for drift. `from` holds the
-	// offsets in a row of the table, with -1 for a column that the table lacks. `to` holds the
-	// offsets in a row that was converted to the release's schema.
+	// `from` and `to` locate the columns that are checked for drift. `from` holds each column's
+	// offset in a stored row, or -1 if the table lacks the column. `to` holds its offset after the
+	// row is converted to the release's schema.
 	from, to  []int
 	converted schemas.Row
 	values    []float64
@@ -112,9 +112,11 @@ func watchedOffsets(s *schemas.Schema) (places []int) {
 	return places
 }
 
-// project returns a row's values for the columns that are checked for drift. The result is valid
-// until the next call. If the slice `invalid` is not nil, project counts invalid values in it, per
-// column. A value is invalid if the release's schema does not know it, or if it is out of range.
+// project returns a row's values for the columns that are checked for drift. The next call
+// overwrites the result.
+//
+// The `invalid` slice is either nil or holds one counter per column. project increments a column's
+// counter if the value is out of range or is not listed in the release's schema.
 func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	// Convert the row to the release's schema. The row is checked for drift even if that schema
 	// would exclude it.

@@ -38,8 +38,9 @@ func (a *Adapter) Run(ctx context.Context) {
 			}
 			if e := (*a.entries.Load())[used.Name]; e != nil && !a.isCurrent(e) {
 				// Destroy the personal model, because its release was replaced or some of its
-				// training rows were erased. Prune logs any error. If a file remains after an
-				// erasure, it is unreadable, because its encryption key has been destroyed.
+				// training rows were erased. The error can be ignored, because a.Prune logs it. If
+				// the model's file survives an erasure, it cannot be read, because the erasure
+				// destroyed its encryption key.
 				_ = a.Prune()
 			}
 			if a.isDue(release) && a.Schedule.PauseReason() == "" && !a.Evaluator.IsBusy() {

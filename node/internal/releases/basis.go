@@ -12,11 +12,12 @@ import (
 // basisRetryInterval is the delay before fetchBases retries a failed request.
 const basisRetryInterval = 10 * time.Minute
 
-// fetchBases downloads the missing acceptance.Basis of each served release. It returns how long the
-// caller may wait before calling it again.
+// fetchBases downloads the acceptance.Basis of each served release that lacks one. A Basis
+// determines which rows are used to evaluate a release. fetchBases returns how long the caller may
+// wait before calling it again.
 //
-// A Basis determines which rows are used to evaluate a release. It can be missing because an older
-// version of choir fetched the release, or because the file of evaluation results was lost.
+// A Basis can be missing because an older version of choir fetched the release, or because the file
+// of evaluation results was lost.
 //
 // A node with protected rows downloads nothing, because the request would reveal which release it
 // serves. It gets a Basis with the next release instead.

@@ -62,7 +62,7 @@ func pandasZones(note string, zones map[string]string) {
 	}
 	_ = json.Unmarshal([]byte(note), &pandas)
 	for _, c := range pandas.Columns {
-		if zone := c.Metadata.Timezone; zone != "" { // an offset may be written as UTC+08:00
+		if zone := c.Metadata.Timezone; zone != "" { // shorten an offset such as UTC+08:00 to +08:00
 			zones[c.Name] = zoneName(cmp.Or(strings.TrimPrefix(zone, "UTC"), zone))
 		}
 	}

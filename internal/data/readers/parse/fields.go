@@ -30,9 +30,9 @@ type fieldParser struct {
 	// many of them are not listed as categories.
 	openCounts [][2]int
 	times      timeParser
-	// `growth` collects the values that the file adds to the schema. The caller normally supplies
-	// it in Config.Growth. If the schema can grow but the caller supplied none, the parser creates
-	// one. That one is used only to match values case-insensitively.
+	// `growth` collects the new values that the file adds to the schema. It normally comes from
+	// Config.Growth. If that is nil and the schema can grow, the parser creates its own Growth, but
+	// uses it only to match values case-insensitively.
 	growth      *growth.Growth
 	lastEmpty   bool // true if the most recently parsed field was empty
 	sawPositive bool // true if any row's label equalled Config.Positive
@@ -96,9 +96,9 @@ func (f *fieldParser) parse(s *schemas.Schema, k int, text string, into []float6
 	if text, err = f.normalize(s, k, text); err != nil {
 		return f.addNumberHint(c, written, err)
 	}
-	// An id such as 77.0 causes a warning, but is not normalised to 77. Rows from earlier imports
-	// already contain the hash of "77.0". Normalising would give the same customer a different hash
-	// in new rows.
+	// Warn about an id such as 77.0, but do not normalise it to 77. Ids in this column are stored
+	// as hashes, and earlier imports may have hashed "77.0". Normalising would give the same
+	// customer a different hash in new rows.
 	if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
@@ -144,10 +144,9 @@ func (f *fieldParser) parseValue(s *schemas.Schema, k int, v any, into []float64
 	return f.rejectGrowth(s, k, v, into, growth.ReadValue(f.growth, k, v, into))
 }
 
-// rejectGrowth rejects a value that is not in the schema, unless the caller collects new values in
-// Config.Growth. Parsing v may already have added the value to the parser's own copy of the schema.
-// In that case, rejectGrowth removes it again and returns the error from parsing v with the
-// original schema.
+// rejectGrowth undoes any schema change that parsing v has caused, unless the caller allowed such
+// changes by setting Config.Growth. After undoing a change, it parses v again with the original
+// schema and returns the resulting error. Otherwise it returns err unchanged.
 func (f *fieldParser) rejectGrowth(
 	s *schemas.Schema, k int, v any, into []float64, err error,
 ) error {
@@ -158,8 +157,8 @@ func (f *fieldParser) rejectGrowth(
 	return schemas.FromJSON(&s.Columns[k], v, into)
 }
 
-// addNumberHint extends the error for a rejected number with the flag that would make the number
-// valid, unless the error already suggests one.
+// addNumberHint adds a hint to the error for a rejected number. The hint names a command-line flag
+// that would make the text valid. Errors that already suggest a flag are returned unchanged.
 func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) error {
 	if c.Kind != schemas.Numeric && (c.Kind != schemas.ID || schemas.Named(c)) ||
 		text == "" || errors.Is(err, validate.ErrThousands) ||
@@ -170,8 +169,8 @@ func (f *fieldParser) addNumberHint(c *schemas.Column, text string, err error) e
 		number, err := (&numberParser{form: form}).amount(text)
 		return err == nil && schemas.ParseNumber(number, new(float64)) == nil
 	}
-	// If the text parses in the current number format, another format would not help. The value was
-	// rejected for its range or its unit.
+	// If the text parses in the current number format, it was rejected because of its range or its
+	// unit. Do not suggest another format, which would not help.
 	if reads(f.numbers[0].form) {
 		return err
 	}
@@ -216,11 +215,12 @@ func (f *fieldParser) normalize(s *schemas.Schema, k int, text string) (string, 
 	return text, nil
 }
 
-// lookUpID returns the number of an id that the schema lists. It builds a map, because the list can
-// be long.
+// lookUpID converts an id to its position in column k's list of known ids, counting from 1. The
+// list can be long, so lookUpID indexes it in a map on first use.
 func (f *fieldParser) lookUpID(s *schemas.Schema, k int, text string) (id float64, known bool) {
 	c := &s.Columns[k]
-	// If the schema can grow, ids are looked up in the Growth instead, which has its own map.
+	// If the schema can grow, skip this lookup. Package growth then looks up the ids in its own
+	// map.
 	grows := s.Grow && f.config.scoring == nil
 	if c.Kind != schemas.ID || len(c.Categories) == 0 || grows {
 		return 0, false

@@ -12,12 +12,12 @@ import (
 
 // numberParser reads the numbers of one column of a file.
 type numberParser struct {
-	form string // the number format, written as the file would write 1249.5; empty if unknown
+	form string // the number format, such as dialects.NumbersComma; empty if unknown
 	seen int    // count of numbers with a decimal separator
 	// threeDigits counts the numbers whose decimal separator could also be a thousands separator,
 	// as in 1.249.
 	threeDigits int
-	example     string // the first such ambiguous number in the column
+	example     string // the first ambiguous number in the column, such as 1.249
 	unit        string // the first currency or per cent sign in the column
 }
 
@@ -25,9 +25,9 @@ type numberParser struct {
 var tens = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13,
 	1e14, 1e15}
 
-// parseShortNumber is a fast path for numbers of up to 15 digits with at most one point. Both
-// operands of its division are exact, so the result equals that of strconv.ParseFloat. It covers
-// most numbers in data files and is many times as fast.
+// parseShortNumber parses a number of up to 15 digits with at most one point. Most numbers in data
+// files have this form. It is many times as fast as strconv.ParseFloat and gives the same result,
+// because it only divides one exact float64 by another.
 func parseShortNumber(text string) (x float64, ok bool) {
 	if len(text) > len(tens) {
 		return 0, false
@@ -74,8 +74,8 @@ func (n *numberParser) amount(text string) (string, error) {
 		return n.plain(text)
 	}
 	n.unit = cmp.Or(n.unit, unit)
-	// In an amount such as $1,249, the comma must be a thousands separator. The currencies listed
-	// below do not have three decimal places, and their countries do not use a decimal comma.
+	// In an amount such as $1,249, the comma must be a thousands separator. This holds for all
+	// currencies below, because none is written with three decimal places or with a decimal comma.
 	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
 		return n.grouped(number)
 	}

@@ -23,7 +23,7 @@ func (r *Reader) Next() (line int, cells []grid.Cell, err error) {
 		if r.sheet.start != "row" {
 			continue
 		}
-		number, _ := strconv.Atoi(r.sheet.attr("r")) // a row may omit its number, which gives 0
+		number, _ := strconv.Atoi(r.sheet.attr("r")) // 0 if the row has no number attribute
 		r.line = max(number, r.line+1)
 		err := r.readRow()
 		if err == nil && len(r.cells) > 0 {

@@ -17,8 +17,8 @@ import (
 // value. Each blob has its own encryption key, which is stored only in the table's index (the
 // directory). A blob is immutable, and is deleted when it is no longer referenced.
 //
-// Each blob has its own bbolt bucket. Values in the same bucket share pages, so bbolt would
-// otherwise copy the neighbouring blobs whenever a blob is added or deleted.
+// Each blob has its own bbolt bucket. In a shared bucket, blobs would share pages, and bbolt would
+// copy the neighbouring blobs whenever one is added or deleted.
 type blob struct {
 	id   uint64 // 0 means no blob
 	key  [keyBytes]byte
@@ -111,9 +111,9 @@ func putBlob(btx *bbolt.Tx, id uint64, sealed []byte) error {
 
 // deleteBlobs deletes blobs from the file, ignoring any that do not exist.
 func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
-	// Deleting a blob reads its first page, which makes Linux map this many bytes of the file into
-	// memory. The loop below uses this size to estimate how much is mapped, and releases the pages
-	// periodically.
+	// Deleting a blob reads its first page. Linux then maps faultAround bytes of the file into
+	// memory. The loop below uses this constant to estimate the mapped memory, and releases that
+	// memory periodically.
 	const faultAround = 64 << 10
 	for i, id := range ids {
 		err := btx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))

@@ -11,9 +11,10 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// restoreLostRows handles a file that is imported again after a repair dropped damaged rows from
-// its earlier import (old). It is for tables without a key. It adds the lost rows back, with their
-// original split and arrival time. It returns the import and the number of restored rows.
+// restoreLostRows restores rows of an earlier import (`old`) that a repair dropped as damaged. It
+// is called when the same file is imported again into a table without key columns. The restored
+// rows get their original split and arrival time. It returns the import's record and the number of
+// restored rows.
 func restoreLostRows(
 	ctx context.Context, tx *table.Tx, file *stagedRows, old *engine.ImportRecord,
 ) (_ *engine.ImportRecord, added int, err error) {
@@ -52,10 +53,11 @@ func appendLostRows(
 	return to.Import, err
 }
 
-// findSurvivors compares incoming rows with an import that has lost rows to damage. It reports for
-// each incoming row whether the import still contains it, and returns the number of missing rows.
-// `rows` is the number of incoming rows. Only stored rows that satisfy the predicate `counts` are
-// compared.
+// findSurvivors compares incoming rows with an earlier import, some of whose rows were lost through
+// damage. For each incoming row, it reports whether the import still contains that row. It also
+// returns the number of missing rows.
+//
+// `rows` is the number of incoming rows. The predicate `counts` selects the stored rows to compare.
 func findSurvivors(
 	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord,
 	counts table.Predicate,
@@ -96,9 +98,11 @@ func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err er
 	return tx.Commit()
 }
 
-// addLost implements restoreLostRows for a table without key columns. It finds the batch's stored
-// rows by their arrival time, which equals the time recorded with the batch's idempotency token or
-// is one second earlier. Restored rows get their original split and arrival time.
+// addLost stores the rows of a resent batch that a repair has dropped as damaged. It is used for
+// tables without key columns. Restored rows get their original split and arrival time.
+//
+// It recognises the batch's surviving rows by their arrival time. That time equals b.firstStored,
+// the time at which the batch was first stored, or is one second earlier.
 func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 	own := b.findImport(tx)
 	if own == nil || own.Lost == 0 {

@@ -40,8 +40,9 @@ type side struct {
 // imports.
 const (
 	wordHash = 0
-	// The upper 32 bits of this field continue the row's hash. The lower 32 bits identify the file
-	// or import that the row came from, as an index into Finder.sides.
+	// wordRest is the position of a record field with two halves. The upper 32 bits hold more bits
+	// of the row's hash. The lower 32 bits hold an index into Finder.sides, which identifies the
+	// file or import that the row came from.
 	wordRest = 1
 	wordRef  = 2
 )
@@ -113,8 +114,8 @@ func (f *Finder) Judge() ([]Verdict, error) {
 			Majority: t.equal >= min(n, m)/2}
 		luck, long := chance(t.across, t.within+rows[0].within, share), stretches[i+1]
 		v.Overlaps = luck < 1e-6 ||
-			// If neither the file nor the import repeats any of its own rows, accept weaker
-			// evidence, so that an overlap is also detected in small inputs.
+			// If there are no duplicate rows within the file or within the import, accept weaker
+			// evidence of an overlap. This detects overlaps between small files too.
 			v.Distinct && (luck < .01 || t.equal >= max(2, min(n, m)/2)) ||
 			// The file and the import have exactly the same rows, possibly in a different order.
 			t.equal == n && n == m && t.values >= 8 ||
@@ -144,15 +145,16 @@ func chance(across, within, share float64) float64 {
 }
 
 // tally holds the counts for comparing the new file with one earlier import. It counts distinct
-// hashes, either of single rows or of sequences of consecutive rows. The file has a tally of its
-// own, which uses only the fields `within` and `repeated`.
+// hashes, either of single rows or of sequences of consecutive rows. There is one tally per import,
+// and an extra tally for the new file. The extra tally uses only the fields `within` and
+// `repeated`.
 type tally struct {
 	// across is the number of hashes that occur exactly once in the file and exactly once in the
 	// import.
 	across float64
-	// The overlap test needs the number of hashes that occur twice in the file and never in the
-	// import, or vice versa. To get that number, add the `within` fields of the file's tally and
-	// the import's tally.
+	// `within` is used to count the hashes that occur twice in the file and never in the import, or
+	// vice versa. That count is the sum of two `within` fields: one from the file's tally and one
+	// from the import's tally.
 	//
 	// The file's tally is shared by all imports, so it counts every hash that occurs twice in the
 	// file. If such a hash also occurs in an import, that import's tally subtracts 1 to cancel it.
@@ -214,13 +216,13 @@ func sameValue(a, b *sorter.Record) bool {
 	return a[wordHash] == b[wordHash] && a[wordRest]>>32 == b[wordRest]>>32
 }
 
-// Pairs matches rows of the file with equal rows of the chosen imports, earlier imports first. For
-// each pair, it calls the given function with the two references that were passed to Add. Each row
-// is in at most one pair. Among equal rows of the file, those with lower references are paired
-// first.
+// Pairs matches rows of the file with equal rows of the chosen imports. For each pair, it calls
+// `do` with the references that were passed to Finder.Add for the two rows. Each row is in at most
+// one pair. Earlier imports are matched first. Among equal rows of the file, those with lower
+// references are matched first.
 //
-// It returns the number of imported rows that equal a row of the file but remain unpaired. It holds
-// the references of one group of equal rows in memory at a time.
+// Pairs returns the number of imported rows that equal a row of the file but remain unpaired. It
+// keeps only one group of equal rows in memory at a time.
 func (f *Finder) Pairs(chosen []bool, do func(file, imported uint64) error) (left int, err error) {
 	var last sorter.Record
 	var waiting []uint64

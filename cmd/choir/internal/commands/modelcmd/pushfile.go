@@ -38,8 +38,8 @@ func (c *pushCommand) errInt8() error {
 		"push the original float32 file; the coordinators quantise it themselves")
 }
 
-// loadModel reads the model file. With --like, only the parameters come from the file, and
-// everything else comes from that release.
+// loadModel reads the model file. If the --like flag names a release, only the parameters come from
+// the file, and everything else comes from that release.
 func (c *pushCommand) loadModel(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.TeacherOutputs != "" && c.Like != "" {
 		return nil, usererr.Usage("--like applies only to a .safetensors file; use --schema with "+
@@ -92,8 +92,8 @@ func (c *pushCommand) loadModel(ctx context.Context, t *cli.Terminal) (*model.Mo
 	return m, nil
 }
 
-// distil trains and returns a student from --teacher-outputs, and prints how it compares with the
-// teacher.
+// distil trains a student model on the teacher's predictions, which come from the --teacher-outputs
+// flag. It prints how the student compares with the teacher, and returns the student.
 func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	stages := cli.NewStages(t.Err, "distil")
 	defer stages.End()

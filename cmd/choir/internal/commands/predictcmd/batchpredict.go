@@ -155,8 +155,8 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 // rememberedDialect returns the format options for reading a data file. They are based on the
 // options of the files that were imported earlier.
 //
-// The result is never the zero value. Given zero options, the file reader would assume that the
-// table has no imports, and would reject even unambiguous decimal commas.
+// It never returns an empty Dialect. The file reader would take that to mean that nothing was
+// imported yet, and would then reject even unambiguous decimal commas.
 func rememberedDialect(remembered *dialects.Dialect) *dialects.Dialect {
 	d := *cmp.Or(remembered, &dialects.Dialect{ArrowZones: true})
 	if d == (dialects.Dialect{}) {
@@ -240,7 +240,7 @@ type predictionWriter struct {
 	buffering bool
 
 	format         predictionfile.Format
-	last           batch               // the last batch; only its layout field is set
+	last           batch               // holds only the layout of the last batch
 	predictions    scoring.Predictions // predictions for the last batch
 	pending        []byte              // output not yet written
 	pendingRows    int                 // number of rows in the pending output
