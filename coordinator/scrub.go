@@ -109,9 +109,9 @@ func (d *damageLog) summary() string {
 const scrubRetry = 10 * time.Minute
 
 // scrubLog checks the Raft log and snapshots on disk for corruption once a day. A single damaged
-// entry would prevent this coordinator from restarting, so damage is best repaired early, while the
-// other coordinators are running. There is no check at startup, because starting already reads
-// these files.
+// entry would prevent this coordinator from restarting. Damage should therefore be repaired early,
+// while the other coordinators are running. scrubLog does not check at startup, because the
+// coordinator reads these files then anyway.
 func (c *Coordinator) scrubLog(ctx context.Context) {
 	last := c.deps.Now()
 	for ctx.Err() == nil {

@@ -49,10 +49,14 @@ func (c peersService) Propose(
 	return nil, status.Errorf(codes.Unavailable, "propose: %v", err)
 }
 
-// checkProposal prevents one coordinator from impersonating another. It rejects a command that
-// announces another coordinator's epoch key or an incorrectly signed one. It also rejects a batch
-// of updates that is attributed to another coordinator. It lets malformed commands pass, because
-// state.Apply rejects them.
+// checkProposal prevents one coordinator from impersonating another. It rejects a proposed command
+// in these cases:
+//
+//   - The command announces another coordinator's epoch key.
+//   - The command announces an epoch key with an invalid signature.
+//   - The command attributes a batch of updates to another coordinator.
+//
+// Malformed commands pass this check, because state.Apply rejects them later.
 func checkProposal(who seal.Identity, cluster string, command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil {

@@ -63,9 +63,9 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	}
 }
 
-// retainedRounds returns the rounds of an earlier version of a job (`was`), without the old rounds
-// that the current version (`now`) has discarded. A round therefore has the same index in the
-// result as in now.Rounds. `was` may be nil.
+// retainedRounds returns was.Rounds without the old rounds that the job has since dropped. `was` is
+// an earlier version of the job, or nil, and `now` is the current version. Each round has the same
+// index in the result as in `now.Rounds`.
 func retainedRounds(was, now *state.Job) []*state.Round {
 	if was == nil {
 		return nil
@@ -119,9 +119,8 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 	}
 	defer c.rounds.Openings.Forget(job)
 	if r.Phase == state.PhaseClosed && r.Opened > c.freshness.firstFreshState().Index {
-		// Measure the duration only if the round opened after this coordinator had caught up with
-		// the Raft log. For an earlier round, the coordinator did not observe the real opening
-		// time.
+		// This round opened after the coordinator had caught up with the Raft log, so its duration
+		// can be measured. For earlier rounds, the coordinator does not know the real opening time.
 		took := c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At)
 		c.metrics.roundSeconds.WithLabelValues(rpc.KindName(r.Kind)).Set(took.Seconds())
 	}

@@ -18,8 +18,8 @@ import (
 // Client per core and uses each for many nodes in turn.
 type Client struct {
 	a *Algorithm
-	// `round` is the algorithm, configured with the quantisation step sizes that the latest update
-	// used.
+	// The `round` field holds the algorithm as configured for the latest update, with that update's
+	// quantisation step sizes.
 	round     *Algorithm
 	trainable trainableRanges
 	engine    trainEngine
@@ -27,7 +27,7 @@ type Client struct {
 	learner   learner
 	local     Local
 	quantised [][]int32     // the update's vectors
-	changed   []model.Range // the last update's vectors are zero outside these ranges
+	changed   []model.Range // parameter ranges in which the last update may be non-zero
 	scalars   []int64
 	// runningStats holds the model's running statistics, such as those of BatchNorm, after local
 	// training.
@@ -83,11 +83,11 @@ type Work struct {
 	Examples int            // for DP-SGD, a noisy example count that replaces the exact count
 
 	Trainer Trainer // trains an external model; used instead of X and Y
-	// Spend allows Client.Update to overwrite the Global field, which saves one model-sized buffer.
+	// Spend allows Client.Update to overwrite Work.Global, which saves one model-sized buffer.
 	//
-	// This has a side effect if the model is external and the strategy uses no extra vectors,
-	// scalars or per-node memory. Training then overwrites Local.Global and Local.Params, so the
-	// strategy must not read them after it calls Local.Train.
+	// In one case, training then also overwrites Local.Global and Local.Params: when the model is
+	// external and the strategy uses no extra vectors, scalars or per-node memory. Such a strategy
+	// must not read these two fields after it calls Local.Train.
 	Spend bool
 }
 
@@ -129,15 +129,15 @@ func (c *Client) Memory() [][]float32 { return c.local.Memory }
 // and were clamped to it.
 func (c *Client) Saturated() int { return c.saturated }
 
-// Changed returns the ranges of the last Update's vectors that may be non-zero, for use with
-// Sum.AddWithin. They cover everything except the embedding rows that none of the node's examples
-// uses. The client owns the result, which is valid until the next call.
+// Changed returns the parameter ranges in which the last update may be non-zero. Pass them to
+// Sum.AddWithin. The ranges cover all parameters except the embedding rows that the node's examples
+// do not use. The client owns the result, which is valid until the next call.
 func (c *Client) Changed() []model.Range { return c.learner.changed(c) }
 
-// Personal returns the parameters of the node's personal model. It starts from the global model. If
-// the strategy implements the [Personal] interface, the strategy adapts that model first. The model
-// is then fine-tuned on the node's examples for the given number of epochs. The client owns the
-// result, which is valid until the next call.
+// Personal returns the parameters of the node's personal model, which is derived from the global
+// model. If the strategy implements the [Personal] interface, the strategy first adapts the global
+// model. The model is then fine-tuned on the node's examples for the given number of epochs. The
+// client owns the result, which is valid until the next call.
 func (c *Client) Personal(ctx context.Context, w Work, epochs int) ([]float32, error) {
 	if err := c.begin(ctx, &w); err != nil {
 		return nil, err

@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// Cohort selects the nodes to invite to a round. It samples the requested number of names (goal)
-// without replacement, by taking the names with the smallest seeded hashes. The sample depends only
-// on the seed and the set of names, not on their order. If the requested number is 0 or exceeds the
-// number of names, all names are selected. The result is a new slice, sorted by name.
+// Cohort selects the nodes to invite to a round. It hashes each name with the seed, and takes the
+// names with the smallest hashes. The order of the input does not matter. `goal` is the number of
+// names to select. If it is 0 or exceeds the number of names, all names are selected. The result is
+// a new slice, sorted by name.
 func Cohort(seed uint64, names []string, goal int) []string {
 	drawn := slices.Clone(names)
 	slices.Sort(drawn)

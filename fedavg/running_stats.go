@@ -11,17 +11,19 @@ import (
 
 // Running statistics, such as those of BatchNorm, are measured rather than learnt. Sending them in
 // the model delta could distort them. Server momentum could make variances negative. A small server
-// learning rate or a narrow quantisation grid would make them lag far behind the weights.
+// learning rate or a narrow quantisation grid would make the statistics lag far behind the weights.
 //
-// Nodes therefore leave their delta at zero, and append their values to the update's list of
-// scalars. Scalars have high precision and a wide range, and their mean or median always lies
-// between the nodes' values.
+// Nodes therefore set the delta of these statistics to zero, and send the values in the update's
+// list of scalars instead. Scalars have high precision and a wide range. A scalar's mean or median
+// always lies within the range of the values that the nodes sent.
 
 // FitTo adapts the settings to an external model that has running statistics, such as those of
 // BatchNorm. If the strategy or the compression would distort these statistics, FitTo sets
-// s.Running so that they are averaged separately. It returns an error if the distortion cannot be
-// avoided. In all other cases it leaves s unchanged, so that nodes of older versions can still use
-// the settings.
+// s.Running so that the statistics are averaged separately. It returns an error if the distortion
+// cannot be avoided.
+//
+// If there is no distortion, FitTo leaves s unchanged. Nodes that run older versions of choir can
+// then still use the settings.
 func (s *Settings) FitTo(e *model.External) error {
 	running, name, grid := e.Running(), s.Strategy.Name, s.Compression.WithDefaults()
 	defaults := Compression{}.WithDefaults()
@@ -32,9 +34,9 @@ func (s *Settings) FitTo(e *model.External) error {
 	case len(running) == 0 || averages && grid.Range == defaults.Range && grid.Bits == defaults.Bits:
 	case s.Privacy.Clip == 0 && name != "fedasync" && name != "fedbuff":
 		s.Running = running
-	// The running statistics cannot be sent separately here, but they can safely be sent in the
-	// delta. The strategy only averages them, and the quantisation grid is wide enough for a
-	// variance's initial value of 1.
+	// With these settings, the running statistics must be sent in the model delta rather than
+	// separately. That is safe here. The strategy only averages the deltas, and the quantisation
+	// grid is wide enough for a variance's initial value of 1.
 	case averages && grid.Range >= 1 && grid.Codec == "":
 	case s.Privacy.Clip != 0:
 		return setting.Errorf("privacy.clip", " cannot be combined with this strategy or compression: "+

@@ -81,8 +81,8 @@ func (s *Sum) AddWithin(u *Update, parts []model.Range) error {
 // update.
 func (s *Sum) Sub(u *Update) error { return s.accumulate(u, -1, nil) }
 
-// accumulate adds (sign 1) or subtracts (sign -1) an update. If parts is nil, it processes whole
-// vectors.
+// accumulate adds an update to the sum if sign is 1, and subtracts it if sign is -1. It processes
+// only the parameter ranges in `parts`, or the whole vectors if `parts` is nil.
 func (s *Sum) accumulate(u *Update, sign int64, parts []model.Range) error {
 	scalars := len(u.Scalars) == len(s.Scalars) || s.reviewed && len(u.Scalars) == 0
 	if len(u.Vectors) != len(s.Vectors) || !scalars || len(u.Evaluations) != len(s.Evaluations) {

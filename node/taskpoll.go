@@ -129,8 +129,9 @@ func (l *taskPoller) reportProgress(ctx, progressCtx context.Context) (over bool
 	return false
 }
 
-// isOver reports whether a poll reply shows that the running task's attempt has ended. Older
-// coordinators do not set the Over field. They send a different task of the same job instead.
+// isOver reports whether a poll reply shows that the running task's attempt has ended. Current
+// coordinators signal this with the field reply.Over. Older coordinators signal it by sending a
+// different task of the same job.
 func (l *taskPoller) isOver(reply *choirv1.PollReply) bool {
 	next := reply.Task.GetKey()
 	return reply.Over || next != nil && next.Job == l.key.GetJob() && !proto.Equal(next, l.key)
@@ -150,8 +151,8 @@ func (l *taskPoller) pollDelay(reply *choirv1.PollReply) time.Duration {
 // Cancelling nextPollCtx interrupts the poll. The last poll may return after the current task has
 // finished.
 //
-// Each poll asks for the results of the attempts listed in `left.Uncertain`. The second result
-// (`over`) is true if the round has accepted the update or can no longer accept it.
+// Each poll also asks for the results of the attempts in `left.Uncertain`. The return value `over`
+// is true if the current round has accepted the update or can no longer accept it.
 func (l *taskPoller) pollForNextTask(
 	ctx, nextPollCtx, working context.Context, left *choirv1.PollRequest,
 ) (next *pollResult, over bool) {

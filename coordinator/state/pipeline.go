@@ -48,9 +48,9 @@ func (j *Job) Preparer(key *choirv1.RoundKey, kind choirv1.RoundKind) *Round {
 // prepared during the previous round.
 func (r *Round) Adopted() bool { return r != nil && r.Masks != nil && r.Masks.Adopted }
 
-// adopt lets a masked round that has just opened skip its key exchange. It gives the round the keys
-// and groups that were prepared during the previous round. It does nothing if the command contains
-// no prepared groups.
+// adopt lets a newly opened masked round skip its key exchange. The round reuses the keys and
+// groups that were prepared during the previous round. adopt does nothing if the OpenRound command
+// contains no prepared groups.
 func (t *transition) adopt(j *Job, r *Round, c *choirv1.OpenRound) error {
 	if c.Adopt == nil {
 		return nil

@@ -13,12 +13,13 @@ import (
 )
 
 // A recall order permanently withdraws a model. It applies to every release with the same model
-// file. It also ends the jobs that train from the model's weights, and releases an earlier model
-// instead.
+// file. It also ends the jobs that train from the model's weights. An earlier model is then
+// released to replace the recalled one.
 //
 // Nodes identify a model only by its file. If the same weights were also released under another
-// model name, that copy is a different file. Removing the copy from the nodes requires a separate
-// recall order. Even without that order, no new job or release may use the copy.
+// model name, that copy is a different file. Removing the copy from the nodes requires a second
+// recall order. However, the first order already prevents new jobs and releases from using the
+// copy.
 
 // Blobs returns the blob digest of each variant.
 func (r Release) Blobs() (blobs [][32]byte) {
@@ -48,8 +49,8 @@ func (s *State) checkRecall(o *audit.Order) error {
 	}
 	err := s.Orders.CheckRecall(o, of, s.Restored.number())
 	earlier := s.Orders.Recalling(o.Model, o.Version, o.Blobs...)
-	// Before protocol version 4, recalling a release twice was an error, and that rule must still
-	// apply to such old states. They can be recognised by their empty s.Weights.
+	// Before protocol version 4, recalling a release twice was an error. Keep that rule for a state
+	// from such an old version, which is recognisable because s.Weights is empty.
 	if err == nil && earlier != nil && len(s.Weights) == 0 {
 		return fmt.Errorf("the release was already recalled by order %d", earlier.Number)
 	}
@@ -89,9 +90,9 @@ func (s *State) recalledBy(model string, version uint64) uint64 {
 // fallBack makes nodes switch away from a recalled model. It publishes an earlier model again as a
 // rollback, because nodes of every protocol version support rollbacks.
 //
-// Nodes with an older protocol version may be unable to read that earlier model. For them, fallBack
-// first publishes an additional release that they can read. Newer nodes skip the additional
-// release, because it has a lower version number than the rollback.
+// Nodes with an older protocol version may be unable to read that earlier model. fallBack therefore
+// first publishes an extra release that such nodes can read. Newer nodes skip the extra release,
+// because its version number is lower than the rollback's.
 func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) error {
 	next, ok := t.Newest(o.Model)
 	moves := next.Recalled == o.Number || t.recalledBy(o.Model, next.Canary.After) == o.Number
@@ -115,24 +116,29 @@ func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) erro
 	return t.republish(next)
 }
 
-// replacement returns the newest release that can replace a recalled one. It considers only
-// releases older than version `before` that nodes with protocol version `speaks` can use.
+// replacement returns the newest release that can replace a recalled one. The release's version
+// must be lower than `before`. The release must also be usable by nodes whose protocol version is
+// `speaks`.
 func (t *transition) replacement(model string, before uint64, speaks uint32) (Release, bool) {
 	return t.newest(model, func(r Release) bool {
 		return r.Version < before && protocol.Of(r.Protocol) <= speaks && t.canRollBackTo(r)
 	})
 }
 
-// canRollBackTo reports whether release r can replace a recalled release. It cannot if r is
-// deleted, is a canary, or has the same weights as a recalled release. Nor can it if the privacy
-// officers' decisions forbid distributing r.
+// canRollBackTo reports whether release r can replace a recalled release. The result is false in
+// these cases:
+//
+//   - r is deleted or is a canary.
+//   - r has the same weights as a recalled release.
+//   - The privacy officers' decisions forbid sending r to nodes.
 func (t *transition) canRollBackTo(r Release) bool {
 	return !r.Deleted && !r.IsCanary() && t.recallOfCopy(r.Blobs()...) == nil &&
 		t.permitRelease(r) == nil
 }
 
-// strandsNodes reports whether the recalled release is the newest one that nodes with protocol
-// version `speaks` can use. If so, those nodes have no newer release to switch to.
+// strandsNodes reports whether a recall order leaves some nodes with no newer release to switch to.
+// It considers the nodes whose protocol version is `speaks`. The result is true if the recalled
+// release is the newest one that those nodes can use.
 func (s *State) strandsNodes(o *audit.Order, speaks uint32) bool {
 	last, _ := s.newest(o.Model, func(r Release) bool {
 		return protocol.Of(r.Protocol) <= speaks &&
@@ -146,12 +152,12 @@ func (t *transition) republish(r Release) error {
 	return t.addRelease(r)
 }
 
-// trainsFrom reports whether a job's next round would start from a recalled model, or from a model
-// that the job has since trained from it.
+// trainsFrom reports whether a job's next round would start from a recalled model. A model that the
+// job has trained from the recalled one also counts.
 //
-// The result is normally false for an idle recurring job, because its next run starts from
-// whichever release is served then. After a failed run, however, the job may continue from its own
-// model, so that model is checked.
+// The result is normally false for an idle recurring job, because its next run starts from the
+// release that is served at that time. After a failed run, however, the job may continue from its
+// own model, so that model is checked.
 func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	spec := j.MustSpec()
 	switch {
@@ -192,8 +198,8 @@ func (t *transition) endRecalled(name string, o *audit.Order) error {
 // endIfRecalled ends a job if its current model has been recalled. This can happen long after the
 // recall, for example if training on the same data reproduces the same weights.
 //
-// It is called after a command has been applied to the job. `refused` is that command's error. If
-// it is not nil, endIfRecalled just returns it.
+// endIfRecalled is called after a command has been applied to the job. If that command failed,
+// `refused` holds its error, and endIfRecalled only returns that error.
 func (t *transition) endIfRecalled(name string, refused error) error {
 	j := t.Jobs[name]
 	if refused != nil || j.Ended() || j.Wakes > 0 {
@@ -219,9 +225,9 @@ func (s *State) checkStart(spec *choirv1.JobSpec, model Digest) error {
 	return nil
 }
 
-// Ends reports whether the search for a release to send to a node must stop at r. Coordinators
-// search from the newest release to the oldest. They stop at a recalled release that was meant for
-// the node, because only an explicit rollback may give the node an earlier model.
+// Ends reports whether r ends the search for a release to send to a node. Coordinators search from
+// the newest release to the oldest. The search ends at a recalled release that was meant for the
+// node. Continuing would give the node an earlier model, which only an explicit rollback may do.
 func (r Release) Ends(node string) bool {
 	return r.Recalled > 0 && r.Withheld() == "" && r.Gets(node)
 }

@@ -25,8 +25,9 @@ func (t *transition) editNodes(names []string, change func(*Node)) {
 	}
 }
 
-// editRound returns modifiable copies of a job and its last round. It returns ErrStale unless that
-// round is the attempt that key identifies and is in one of the given phases.
+// editRound returns modifiable copies of a job and its last round. That round must match the round
+// number and attempt in `key`, and must be in one of the given phases. Otherwise the error is
+// ErrStale.
 func (t *transition) editRound(key *choirv1.RoundKey, phases ...string) (*Job, *Round, error) {
 	j, err := t.editJob(key.GetJob())
 	if err != nil {
@@ -65,10 +66,10 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 	return nil
 }
 
-// charge updates the nodes' budgets for a round, before any of the round's results are revealed. A
-// training round reserved one round of budget for each invited node when it opened. This method
-// cancels those reservations. It then charges one round to each node whose update the coordinators
-// can now read.
+// charge updates the nodes' privacy budgets for a round, before any of the round's results are
+// revealed. When a training round opens, it reserves one round of budget for each invited node.
+// This method cancels those reservations. It then charges one round to each node whose update the
+// coordinators can now read.
 func (t *transition) charge(c *choirv1.Charge) error {
 	j, r, err := t.editRound(c.Key, PhaseCut)
 	if err != nil {
@@ -178,8 +179,8 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 }
 
 // roundEnded cleans up after a round has ended. It drops the epoch keys that no round needs any
-// more. If an operator has asked to dissolve the job's fixed sets or to stop the job, it does that
-// now. r must be a copy that editRound returned.
+// more. It also carries out an operator's pending request to dissolve the job's fixed sets or to
+// stop the job. r must be a copy that editRound returned.
 func (t *transition) roundEnded(j *Job, r *Round) {
 	r.Epochs = nil
 	t.forgetEpochs()
@@ -282,26 +283,27 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	return err
 }
 
-// countAttempt counts an abandoned attempt toward max_attempts, unless the attempt is exempt (see
-// Job.Forgiven).
+// countAttempt counts an abandoned attempt toward the job's max_attempts limit, and fails the job
+// or its current run at that limit. Some attempts are not counted; see Job.Forgiven.
 func (t *transition) countAttempt(
 	j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound,
 ) {
 	// An attempt does not count toward max_attempts in these cases:
 	//
-	//   - Members of fixed groups were missing, or nodes were still preparing the encoder
+	//   - Members of fixed groups were missing, or nodes were still preparing the text encoder
 	//     (c.Waits).
 	//   - An invited node had spent its privacy budget (c.Spent).
 	//
-	// An honest node reports a spent budget only once, so the second case is limited to as many
-	// attempts as there are nodes. Otherwise a Byzantine node could make the job retry forever.
+	// The second case exempts at most as many attempts as there are nodes, because an honest node
+	// reports a spent budget only once. Without this limit, a Byzantine node could make the job
+	// retry forever.
 	if c.Waits || c.Spent && j.Declared().Privacy.Protects() &&
 		int64(r.Attempt-j.Past) <= int64(len(t.Nodes)) {
 		j.Forgiven = max(j.Forgiven, j.Past) + 1
 	}
-	// An attempt also does not count toward max_attempts if its secure aggregation groups were
-	// prepared during the previous round. The attempt may have failed only because these groups
-	// were out of date.
+	// If the attempt used secure aggregation groups that were prepared during the previous round,
+	// it does not count toward max_attempts. It may have failed only because these groups were out
+	// of date.
 	if r.Adopted() {
 		j.Forgiven = max(j.Forgiven, r.Attempt)
 	}

@@ -48,8 +48,8 @@ const labelDeclaration = `
 const char *$label(int label);
 `
 
-// declarations returns the text of the C header. The last argument is the number of bytes that the
-// generated code's local arrays use on the stack.
+// declarations returns the text of the C header. `stack` is the total size in bytes of the local
+// arrays in the generated code.
 func declarations(m *model.Model, fields []field, stack int) string {
 	var members strings.Builder
 	for _, f := range fields {

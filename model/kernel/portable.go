@@ -185,8 +185,8 @@ func reluGo(dst, x []float32) {
 	x = x[:len(dst)]
 	for i, v := range x {
 		bits := math.Float32bits(v)
-		// Set the float's bits to 0 rather than the float itself. The compiler can choose between
-		// two integers without a branch.
+		// Assign 0 to the integer `bits` rather than to the float v. The compiler can make a
+		// conditional integer assignment without a branch.
 		if v <= 0 {
 			bits = 0
 		}

@@ -21,8 +21,8 @@ type outcome struct {
 }
 
 // outcomes pairs the feedback's labels with a prediction's input rows. The rows must already be
-// converted to the table's schema. Rows whose outcome is not known yet are skipped, so they do not
-// extend the schema with new values.
+// converted to the table's schema. A row whose outcome is not known yet is skipped, so that its
+// values are not added to the schema.
 func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome, error) {
 	own := sent.growth.Schema()
 	// The feedback applies either to all of the prediction's rows or to just one. `first` is the

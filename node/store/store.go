@@ -1,7 +1,7 @@
 // Package store keeps a node's private rows encrypted on disk. It imports files, returns rows by
-// split and schema, erases rows cryptographically so that they cannot be recovered from any copy of
-// the database file, and creates and restores backups. Use Open for a single table, or OpenTables
-// for all tables of a node.
+// split and schema, and creates and restores backups. It erases rows cryptographically, so that
+// they cannot be recovered from any copy of the database file. Use Open for a single table, or
+// OpenTables for all tables of a node.
 //
 //	s, err := store.Open(dir, dataKey)
 //	err = s.SetSchema(schema)
@@ -9,11 +9,14 @@
 //	rows, err := s.Rows(store.Train)
 //
 // This package provides the public API, and manages a node's tables and their directories. The
-// implementation is in layers of internal packages, each of which imports only the layers below it:
+// implementation is in three layers of internal packages. Each layer imports only the layers below
+// it:
 //
-//	ingest, retention, recovery  imports and feedback; erasure and expiry; repair and backups
-//	table                        invariants of every write, derived data, reading rows
-//	engine                       blocks, encryption, transactions, journal, snapshots
+//	top     ingest     imports and feedback
+//	        retention  erasure and expiry
+//	        recovery   repair and backups
+//	middle  table      invariants of every write, derived data, reading rows
+//	bottom  engine     blocks, encryption, transactions, journal, snapshots
 package store
 
 import (

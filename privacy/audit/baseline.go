@@ -2,15 +2,15 @@ package audit
 
 import "fmt"
 
-// Baseline records that a run of a recurring job must outperform a release of a different job. That
-// release is the one that nodes currently serve. No Baseline record is written if the job created
-// the served release itself.
+// Baseline is an audit record that names the release that a run of a recurring job must outperform.
+// This is the release that nodes currently serve. The record is written only if a different job
+// created that release.
 type Baseline struct {
 	Job     string
 	Model   string
 	Version uint64
-	// Start is the digest of the baseline release's model, if the run starts training from that
-	// model. It is zero if the job continues from its own model.
+	// Start is the digest of the model that the run starts training from, which is the baseline
+	// release's model. Start is zero if the job continues from its own model instead.
 	Start [32]byte
 }
 

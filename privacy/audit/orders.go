@@ -72,8 +72,10 @@ func (o OrderState) Outstanding() []string {
 }
 
 // Checked returns, in sorted order, the nodes that completed an erasure and reported no reason to
-// suspect missed rows. Before protocol version 4, nodes confirmed erasures without fully checking
-// for missed rows. Neither this method nor OrderState.Outstanding returns those nodes.
+// suspect missed rows.
+//
+// Before protocol version 4, nodes confirmed erasures without fully checking for missed rows. A
+// node with only such an old confirmation is listed neither here nor by OrderState.Outstanding.
 func (o OrderState) Checked() []string {
 	return slices.DeleteFunc(slices.Clone(o.Asked), func(node string) bool {
 		return o.Answers[node].Gaps != NoGaps && !o.Answers[node].Rechecked
@@ -100,9 +102,9 @@ func (all Orders) find(number uint64) (int, bool) {
 		func(o OrderState, n uint64) int { return cmp.Compare(o.Order.Number, n) })
 }
 
-// CheckRepeat validates an erasure order r that repeats an earlier order for the same customer.
-// r.Repeats must be the number of that customer's first erasure order. The first order must also
-// include every node in r.Nodes.
+// CheckRepeat validates an erasure order r that repeats an earlier order for the same customer. The
+// field r.Repeats must hold the number of that customer's first erasure order. Every node in
+// r.Nodes must also be listed in that first order.
 func (all Orders) CheckRepeat(r *Order) error {
 	if r.Repeats == 0 {
 		return nil
@@ -122,9 +124,8 @@ func (all Orders) CheckRepeat(r *Order) error {
 	return nil
 }
 
-// With returns a copy of the list with a validated order appended. The leaf argument is the index
-// of the order's record in the log. The enrolled argument lists the names of all nodes in sorted
-// order.
+// With returns a copy of the list with a validated order appended. `leaf` is the index of the
+// order's record in the audit log. `enrolled` lists the names of all nodes, sorted.
 func (all Orders) With(r *Order, leaf uint64, enrolled []string) Orders {
 	o := OrderState{Order: r, Leaf: leaf, Asked: r.Nodes}
 	if r.Action == OrderRecall {
@@ -159,8 +160,8 @@ func (all Orders) Sift(
 }
 
 // check rejects a confirmation that is invalid, or that adds nothing to the node's previous
-// confirmation of the same order. The digests argument caches the digest of each order, keyed by
-// order number.
+// confirmation of the same order. The map `digests` caches the digest of each order, keyed by order
+// number.
 func (all Orders) check(c Confirmation, key []byte, digests map[uint64][32]byte) error {
 	i, ok := all.find(c.Order)
 	if !ok || !all[i].Asks(c.Node) {
@@ -219,9 +220,9 @@ func (all Orders) Confirmed(r *OrdersConfirmed) Orders {
 	return all
 }
 
-// OutcomeInherited is assigned to a node that restored another node's rows from a backup, if an
-// erasure order had been issued for the original node. The backup may predate the erasure, so the
-// new node must also carry out the order. Nodes never send this outcome themselves.
+// OutcomeInherited means that a node has inherited an erasure order. This happens when the node
+// restores a backup of another node to which the order applied. The backup may predate the erasure,
+// so the restoring node must also carry out the order. Nodes never send this outcome themselves.
 const OutcomeInherited = "inherited"
 
 // Inherited returns a copy of the list of orders after one node has restored another node's rows.

@@ -10,7 +10,7 @@ import (
 // Scope is the part of a job's terms that specifies which data the job reads, on which nodes, and
 // how often. Jobs from before protocol version 3 have no scope.
 type Scope struct {
-	Model       string // model name of the job's releases
+	Model       string // name under which the job's model is released
 	Table       string // empty for a job without a schema
 	Columns     []string
 	MoreColumns uint32 // number of additional columns whose names did not fit in the record
@@ -23,8 +23,8 @@ type Scope struct {
 	// Trainer holds the settings for external trainers as a JSON object, which may have no keys.
 	// Trainer is the empty string if the job does not use external trainers.
 	Trainer string
-	// Renews is true if a masked or private job may run its statistics round again. Jobs that are
-	// neither masked nor private may do so regardless of this field.
+	// Renews is true if a masked or private job may repeat its statistics round. The field does not
+	// restrict other jobs, which may always repeat that round.
 	Renews bool
 	// Question is set if the job is a query, which only computes statistics in a single round and
 	// has no model or label. It describes the query in human-readable form.
@@ -102,7 +102,7 @@ func (s *Scope) visit(v visitor) {
 
 // Limits restricts an officer's approval of a job to a period of time and a number of rounds. An
 // approval without limits never expires, and also covers rounds that operators add later. Approvals
-// from before protocol version 3 have no limits.
+// that were given before protocol version 3 have no limits.
 type Limits struct {
 	Set bool
 	// Added is the number of rounds that operators had added to the job when it was approved.
@@ -153,8 +153,8 @@ func (r *Decision) CheckLimits(added uint64) error {
 	return nil
 }
 
-// addRounds records that an operator added n rounds to the job. If the officer's approval was
-// limited to the earlier number of rounds, the job is no longer approved.
+// addRounds records that an operator added n rounds to the job. If the officer's approval has
+// limits, it does not cover the new rounds, so the job is no longer approved.
 func (j *jobHistory) addRounds(n uint64) {
 	j.added += n
 	j.approved = j.approved && (n == 0 || !j.limits.Set)
@@ -177,8 +177,8 @@ func (j *jobHistory) checkScope(r *RoundOpened) error {
 	return nil
 }
 
-// recur records a new run with the given number of rounds, and reports whether the job's terms
-// allow it.
+// recur records a new run of a recurring job. It reports whether the job's terms allow a run with
+// the given number of rounds.
 func (j *jobHistory) recur(rounds uint64) bool {
 	j.recurred += rounds
 	return j.terms == nil || j.terms.Scope.IsZero() || rounds == j.terms.Scope.EveryRounds

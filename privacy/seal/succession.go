@@ -176,8 +176,9 @@ func (l Lineage) Certificates() [][]byte {
 	return out
 }
 
-// Row serialises the lineage as a list of certificates: the roots, oldest first, each followed by
-// its cross certificate for the next root. Recall parses this list.
+// Row serialises the lineage as a list of certificates, which the function Recall can parse. The
+// list holds the root certificates, oldest first. Between each root and the next is the cross
+// certificate that links the two.
 func (l Lineage) Row() (out [][]byte) {
 	for i, r := range l.roots {
 		out = append(out, r.Raw)
@@ -188,9 +189,9 @@ func (l Lineage) Row() (out [][]byte) {
 	return out
 }
 
-// Recall parses the result of Lineage.Row. Use it only for a history of root certificates that was
-// verified earlier. It checks the signatures again, but accepts certificates that have expired
-// since the root was rotated.
+// Recall parses the list of root certificates that Lineage.Row returns. Use it only for a list that
+// was verified earlier. Recall checks the signatures again, but accepts certificates that have
+// expired since the root was rotated.
 func Recall(certificates ...[]byte) (Lineage, error) {
 	certs, err := parseAll(certificates)
 	if err != nil || len(certs)%2 == 0 {

@@ -169,8 +169,8 @@ func (p panel) trafficUnit() (unit float64, word string, known bool) {
 		}
 		total = max(total, s.cumulativeBytes([]float64{float64(len(s.Runs[0].Points))}, 1)[0])
 	}
-	// Base the unit on a tenth of the total. The axis then shows 5000 MB rather than 5 GB, for
-	// example.
+	// Choose the byte unit that suits a tenth of the total traffic. For example, the axis then
+	// shows 5000 MB rather than 5 GB.
 	unit, word = format.ByteUnit(total / 10)
 	return unit, word, true
 }

@@ -118,9 +118,9 @@ func (r *Report) isDuplicate(label string, a, b *simulate.Result) bool {
 // Name returns the experiment's name.
 func (s *Setup) Name() string { return s.Runs[0].Experiment.Name }
 
-// flatten returns an experiment's settings as a map from dotted keys, such as strategy.name, to
-// values. The callback provides a display name for each input file. flatten omits settings such as
-// the seeds, which may differ between the runs of one Setup.
+// flatten returns an experiment's settings as a map. The map's keys are dotted names, such as
+// strategy.name. The `name` callback returns the display name of an input file. The settings
+// `seeds` and `source` are omitted, because they may differ between the runs of one Setup.
 func flatten(
 	x *simulate.Experiment, digests map[string]string, name func(key, path string) string,
 ) map[string]string {
@@ -144,11 +144,11 @@ func keyOf(values map[string]string) string {
 }
 
 // labelSetups gives each Setup a label. The label consists of the experiment's name and the
-// settings that vary within that experiment. Keys that end in ".name", such as strategy.name, come
-// first.
+// settings that vary within that experiment. Settings that end in ".name", such as strategy.name,
+// come first.
 //
-// If such a key varies, a label omits the unset parameters of the same section. For example, when
-// strategies are compared, each label omits the parameters of the other strategies.
+// If a ".name" setting varies, each label omits the unset settings in the same section. For
+// example, when strategies are compared, each label omits the parameters of the other strategies.
 func (r *Report) labelSetups() {
 	for _, group := range r.groups() {
 		varying := namesFirst(varyingKeys(group))
@@ -342,10 +342,10 @@ func (r *Report) AUCs() bool {
 	return slices.ContainsFunc(r.Setups, func(s *Setup) bool { return !math.IsNaN(s.AUC().Mean) })
 }
 
-// meanOfLastRounds returns the mean of a metric over the run's last rounds. The setting
-// evaluation.average gives the number of rounds. If that number is at most 1, the result is the
-// value for the released round, which by default is the last round. ok is false if nothing was
-// measured or the run diverged.
+// meanOfLastRounds returns the mean of a metric over the run's last n rounds, where n is the
+// `evaluation.average` setting. If n is at most 1, the result is the metric of the round whose
+// model was released. By default, that is the last round. ok is false if nothing was measured or
+// the run diverged.
 func (r *Run) meanOfLastRounds(of func(simulate.Measured) float64) (mean float64, ok bool) {
 	series := r.Result.Series
 	if len(series) == 0 || r.Result.Diverged != "" {

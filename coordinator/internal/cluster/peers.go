@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// broadcastTimeout is the timeout for requesting another coordinator's status and its list of
-// online nodes.
+// broadcastTimeout is how long a coordinator waits for a peer to report its status and the nodes
+// that are online.
 const broadcastTimeout = time.Second
 
 // maxReplyBytes is the maximum size of a response. The reports of thousands of nodes can exceed

@@ -62,9 +62,9 @@ func countWithholding(
 	return withheld, others
 }
 
-// checkCanary raises an alert if a canary release cannot be evaluated, or if no operator has
-// promoted it or rolled it back in time. If several canaries were released in a row, the time is
-// measured from the first canary.
+// checkCanary raises an alert if a canary release cannot be evaluated. It also raises one if no
+// operator has promoted or rolled back the canary within canaryDecisionTimeout. If several canaries
+// were released in a row, the timeout starts at the first one.
 func (a *assessor) checkCanary(r state.Release) {
 	if !r.IsCanary() || r.Deleted {
 		return

@@ -28,8 +28,8 @@ type release struct {
 
 // releaseTime returns the time when a release was made, or 0 if it is unknown.
 func (d Dates) releaseTime(r state.Release) int64 {
-	// Use r.Time unless the release is a rollback (From is set). A rollback carries the Time of the
-	// release that it restores, so its own time must come from the audit log.
+	// Use r.Time unless the release is a rollback (r.From is not 0). For a rollback, r.Time is the
+	// time of the original release, so the rollback's own time must come from the audit log.
 	if r.From == 0 && r.Time > 0 {
 		return r.Time
 	}
@@ -42,14 +42,13 @@ type Timeline struct {
 	mu   sync.Mutex // guards the fields below
 	read uint64     // number of audit records read so far
 	now  int64      // latest timestamp in the audit records read so far
-	// dates holds the current result. Callers share its maps, so the maps are copied before they
-	// are updated.
+	// The `dates` field holds the latest result of Timeline.Dates. Callers may still be reading its
+	// maps, so the maps are copied before they are updated.
 	dates Dates
 }
 
-// Dates returns the times of the events in the audit log of state s. The Timeline never moves
-// backwards: if an earlier call passed a newer state, the result also covers the events of that
-// newer state.
+// Dates returns the times of the events in the audit log of state s. If an earlier call passed a
+// state that is newer than s, the result also includes the events of that newer state.
 func (c *Timeline) Dates(s *state.State) Dates {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,8 +58,8 @@ func (c *Timeline) Dates(s *state.State) Dates {
 	d := c.dates
 	c.dates = Dates{cloneTimes(d.releases), cloneTimes(d.progressed), cloneTimes(d.resumed),
 		cloneTimes(d.ended)}
-	// The audit log contains many records of closed rounds. Their times are needed only while a job
-	// is in its first run, so decode them only if there is such a job.
+	// Decode the audit records of closed rounds only if some job is in its first run. There are
+	// many such records, and only a first run needs their times.
 	rounds := false
 	for _, j := range s.Jobs {
 		rounds = rounds || !j.Ended() && s.Owed(j) == 0
@@ -68,7 +67,7 @@ func (c *Timeline) Dates(s *state.State) Dates {
 	for ; c.read < s.Log.Size(); c.read++ {
 		raw := s.Log.Record(c.read)
 		// Read the audit record's kind without decoding the whole record. A record starts with its
-		// version and its kind. Both are varints below 128, so the kind is always the second byte.
+		// version and its kind, which take one byte each because both are varints below 128.
 		switch kind := audit.Kind(raw[1]); kind {
 		case audit.KindDated, audit.KindActed, audit.KindReleased, audit.KindJobSubmitted,
 			audit.KindJobControlled, audit.KindDecision, audit.KindJobEnded, audit.KindRoundClosed:

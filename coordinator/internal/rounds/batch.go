@@ -85,8 +85,8 @@ func writeEnvelopes(w io.Writer, updates []*intake.Update) error {
 	return nil
 }
 
-// payloadsBody returns a batch that holds the payload of each update, decrypted and then encrypted
-// again to the recipients' keys.
+// payloadsBody returns a batch that holds the updates' individual payloads. The payloads are
+// decrypted from their envelopes, and the batch is encrypted to the recipients' keys.
 func payloadsBody(updates []*intake.Update, recipients []string) batchBody {
 	count := varint(int64(len(updates)))
 	total := int64(len(count))
@@ -119,5 +119,5 @@ func sealedBody(form, size int64, recipients []string, content func(io.Writer) e
 	}}
 }
 
-// varint encodes n in the same way as a Uint in package canon.
+// varint encodes n as an unsigned varint, like canon.Writer.Uint.
 func varint(n int64) []byte { return binary.AppendUvarint(nil, uint64(n)) }

@@ -50,10 +50,10 @@ func Set(from, assignment string, into any) error {
 	return nil
 }
 
-// CheckZeros returns an error if a PATH=VALUE assignment sets zeros that would be silently ignored.
-// This happens in some configuration sections, which use their defaults if all of their values are
-// zero. Call CheckZeros after all assignments, because a later one may set another value in the
-// section.
+// CheckZeros returns an error if a PATH=VALUE assignment would be silently ignored. Some
+// configuration sections use their defaults if all of their values are zero, so setting such a
+// section to zeros has no effect. Call CheckZeros after applying all assignments, because a later
+// assignment may set a non-zero value in the same section.
 func CheckZeros(from, assignment string, of any) error {
 	path, _, _ := strings.Cut(assignment, "=")
 	v, at := reflect.ValueOf(of).Elem(), ""

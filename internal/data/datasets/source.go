@@ -9,8 +9,8 @@ import (
 )
 
 // Source is a model.Source backed by rows in memory. It computes features one batch at a time, so
-// encodings with many features per column need no extra memory. Training on a Source gives
-// bit-identical results to training on Statistics.Matrix.
+// it never stores the features of all rows. Training on a Source gives bit-identical results to
+// training on the result of Statistics.Matrix.
 type Source struct {
 	stats       *schemas.Statistics
 	width       int

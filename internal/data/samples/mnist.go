@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// FashionMNIST reads Fashion-MNIST (Xiao et al. 2017) from its four IDX files in dir, or any data
-// set with the same file names. The files may have a .gz suffix. Images have the shape height ×
-// width × 1 with values pixel/255, and classes are 0 to 9.
+// FashionMNIST reads Fashion-MNIST (Xiao et al. 2017) from its four IDX files in dir. It can also
+// read any other data set with the same file names. The files may have a .gz suffix. Images have
+// the shape height × width × 1, and pixel values are divided by 255. Classes are 0 to 9.
 func FashionMNIST(dir string) (train, test datasets.Set, err error) {
 	if train, err = imageSet(dir, "train", 10); err != nil {
 		return datasets.Set{}, datasets.Set{}, err
@@ -46,7 +46,8 @@ func WhichMNIST(train *datasets.Set) string {
 // maxImageValues is the maximum total number of pixels in a file, which is 2 GiB as float32.
 const maxImageValues = 1 << 29
 
-// imageSet reads the images and labels of one split. part is the prefix of its file names.
+// imageSet reads the images and labels of one split. `part` is the prefix of the split's file
+// names, such as "train".
 func imageSet(dir, part string, classes int) (datasets.Set, error) {
 	s := datasets.Set{Targets: 1, Classes: classes}
 	err := readMaybeGzip(dir, part+"-images-idx3-ubyte", func(_ string, r io.Reader) (err error) {

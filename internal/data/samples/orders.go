@@ -25,7 +25,7 @@ const (
 	overlapDays = 6
 )
 
-// till describes the CSV dialect of one shop's exports.
+// till describes the CSV dialect in which one shop's checkout system exports orders.
 type till struct {
 	name       string
 	comma      rune

@@ -11,7 +11,8 @@ import (
 //
 //	grid := codec.Grid{Range: intcodec.StepSize(e) * codec.MaxQ}
 
-// StepsPerOctave is the increase in the exponent e that doubles the step size.
+// StepsPerOctave is the amount by which a step exponent must increase to double the quantisation
+// step size.
 const StepsPerOctave = 4
 
 // Minimum and maximum step exponents, for step sizes of 2^-40 and 2^8.
@@ -21,13 +22,13 @@ const (
 )
 
 // FirstStep is the step exponent to use before any updates have been seen. It gives a quantisation
-// grid with a range of ±32 and a step size of about 4e-6. A change of that size is negligible for a
+// grid with a range of ±32 and a step size of about 4e-6. A change of 4e-6 is negligible for a
 // model parameter.
 const FirstStep = -18 * StepsPerOctave
 
-// Limits on how much a step exponent may change between consecutive rounds. They do not apply to
-// the first change from FirstStep. The exponent may fall faster than it rises, because the only
-// cost of a finer step is that updates take more bytes.
+// These constants limit how much a step exponent may change between consecutive rounds. The limits
+// do not apply if the previous round used FirstStep. The exponent may fall faster than it rises. A
+// lower exponent means a finer quantisation step, whose only cost is that updates take more bytes.
 const (
 	MaxStepRise = 2 * StepsPerOctave
 	MaxStepFall = 4 * StepsPerOctave
@@ -53,9 +54,9 @@ func StepAtMost(size float64) int32 {
 // logarithmic scale. The factor 1.0905 is 2^(1/8), which is half a step on that scale.
 func NearestStep(size float64) int32 { return StepAtMost(size * 1.0905) }
 
-// CheckStep validates a round's step exponents (`next`) against those of the previous round
-// (`before`). It returns an error if an exponent is out of range or has changed too much. If the
-// previous round used FirstStep, `before` should be empty.
+// CheckStep validates a round's step exponents (`next`), which determine the quantisation step
+// sizes. It returns an error if an exponent is out of range or differs too much from the previous
+// round's (`before`). If the previous round used FirstStep, `before` should be empty.
 func CheckStep(before, next []int32) error {
 	if len(before) > 0 && len(next) != len(before) {
 		return fmt.Errorf("got %d step sizes, but the previous round had %d", len(next), len(before))

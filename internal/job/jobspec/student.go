@@ -15,8 +15,9 @@ const DefaultStudentRate = 0.3
 // case if the model reads raw inputs, is trained by an external trainer, is a pretrained image
 // network, or cannot be built at half its width.
 //
-// The default student of an imported model is [SmallStudent] rather than a half-width copy. Such a
-// copy could still be large, or could break layers that divide their channels into groups.
+// The default student is normally a half-width copy of the model. For an imported model it is
+// [SmallStudent] instead. A half-width copy of such a model could still be large, or could break
+// layers that divide their channels into groups.
 func (j Job) Imported(spec *choirv1.JobSpec) bool {
 	switch {
 	case j.Schema == nil:
@@ -71,10 +72,12 @@ func SmallStudent(s *schemas.Schema) model.Architecture {
 	return model.Architecture{Name: model.WideDeepName, Hidden: []int{32}}
 }
 
-// smallerStudent returns the architecture from SmallStudent, narrowed if it is too large. The
-// hidden layers of a multilayer perceptron are halved until it has at most half of the full model's
-// parameters, but not below 8 units. The student of an imported tree ensemble is not narrowed,
-// because a small network approximates trees poorly.
+// smallerStudent returns the architecture from SmallStudent, narrowed if it is too large. If the
+// student is a multilayer perceptron, its hidden layers are halved in width until the student has
+// at most half as many parameters as the full model. Each layer keeps at least 8 units.
+//
+// The student of an imported tree ensemble is not narrowed, because a small network approximates
+// trees poorly.
 func (j Job) smallerStudent(s *schemas.Schema) model.Architecture {
 	a := SmallStudent(s)
 	for a.Name == "mlp" && a.Hidden[0] > 8 && j.Schema.Inputs() != schemas.InputsRawNaN &&

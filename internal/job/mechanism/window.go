@@ -7,10 +7,12 @@ import (
 	"choir.example/internal/config/setting"
 )
 
-// The window setting restricts a private job to recent rows. A row's arrival day is the UTC day on
-// which its key first reached the node. A round reads only the rows that arrived within the window,
-// which ends on the day of the round. Each row has exactly one arrival day, so its privacy budget
-// is spent only by the rounds whose window contains that day (parallel composition).
+// The `window` setting restricts a private job to recent rows. The window is a range of days that
+// ends on the day of the round. A round reads only the rows whose arrival day is in the window.
+//
+// A row's arrival day is the UTC day on which the node first received a row with the same row key.
+// Each row has exactly one arrival day. A round therefore spends privacy budget only for the rows
+// in its window (parallel composition).
 
 const (
 	// MaxWindow is the longest window, in days.
@@ -22,9 +24,9 @@ const (
 )
 
 // MaxRunsPerRow returns the maximum number of runs of a recurring job that can read the same row.
-// `window` is the number of days during which a row can be read. `every` is the idle time between
-// two runs, or 0 for a job that runs once. The result holds even for very short runs, because k
-// runs always span at least k-1 idle periods.
+// `window` is the number of days during which a row can be read. `every` is the pause between two
+// runs, or 0 for a job that runs once. The limit holds however short the runs are, because k runs
+// always have k-1 pauses between them.
 func MaxRunsPerRow(window int, every time.Duration) int {
 	if window <= 0 || every <= 0 {
 		return 1

@@ -31,8 +31,9 @@ import (
 const MaxChain = 128
 
 // Budget returns the maximum size in bytes of the quantised values in a model difference. It allows
-// 1.75 bits per parameter, so that a download including protocol overhead is at most 1/15 of the
-// float32 model's size. A small model gets up to 8 bits per parameter, up to 4 KiB in total.
+// 1.75 bits per parameter. With protocol overhead, a download is then at most 1/15 of the float32
+// model's size. A small model may use 8 bits per parameter, as long as the total stays within 4
+// KiB.
 func Budget(parameters int) int {
 	return max(int(int64(parameters)*7/32), min(parameters, 4<<10), 64)
 }

@@ -14,12 +14,14 @@ import (
 	"choir.example/fedavg"
 )
 
-// Min is the smallest public weight, and also the smallest difference between two public weights.
+// Min is the smallest public weight (the rounded row count that a node publishes). Two different
+// public weights are also at least Min apart.
 const Min = 16
 
 // Coarse hides an exact number of rows by rounding it up to one of 16, 32, … 128, 160, 192, 224,
-// 256, 320 and so on. These values have at most three significant binary digits. It never rounds
-// down, because the result also serves as an upper bound on the counts in a node's masked update.
+// 256, 320 and so on. These values have at most three significant binary digits. Coarse rounds up
+// rather than down because the result is also used as an upper bound on the counts in a node's
+// masked update.
 func Coarse(rows int64) int64 {
 	rows = min(max(rows, 1), fedavg.MaxWeight)
 	step := max(int64(1)<<max(bits.Len64(uint64(rows))-3, 0), Min)

@@ -13,7 +13,8 @@ import (
 )
 
 // Requests and replies have the same format: one line of JSON followed by little-endian float64
-// values. These are the row values in a request, and the numeric outputs in a reply.
+// values. In a request, the float64 values are the input rows. In a reply, they are the model's
+// numeric outputs.
 
 // EncodeRequest encodes the request for one batch of rows.
 func EncodeRequest(q Request, rows []schemas.Row) []byte {
@@ -37,7 +38,8 @@ func DecodeRequest(body []byte) (q Request, rows []byte, err error) {
 }
 
 // DecodeRows decodes rows and checks that they are valid inputs for a model with the given schema.
-// Even required values may be missing, because unknown values are encoded as missing.
+// It accepts missing values even in required columns, because unknown values are encoded as
+// missing.
 func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 	width, limit := s.Values(), MaxBatchRows(s)
 	if len(b)%(8*width) != 0 || len(b) > 8*width*limit {

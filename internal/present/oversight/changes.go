@@ -31,9 +31,9 @@ func (c Change) String() string {
 func (t *Terms) Changes(next *Terms) (all []Change) {
 	was, now := t.updatable(), next.updatable()
 	for i, l := range was {
-		// Skip unchanged lines. Also skip the "Sums" line, which describes the secure aggregation
-		// groups, if the job was not masked before. If the job update enables masking, the
-		// "Protection" line already reports that change.
+		// Skip unchanged lines. If the job was not masked before, also skip the "Sums" line, which
+		// describes the secure aggregation groups. A switch to masking is already reported by the
+		// "Protection" line.
 		if l == now[i] || l.Name == "Sums" && t.HideAmong == 0 {
 			continue
 		}

@@ -41,8 +41,8 @@ func (m *cachedModel) download(ctx context.Context, e fileInfo, path string) err
 	return os.Rename(partial, path)
 }
 
-// resume makes one request and appends the response to the partial file. It sets e.size if it was
-// unknown.
+// resume makes one HTTP request and appends the response to the partially downloaded file. If the
+// file's total size (e.size) is unknown, resume sets it.
 func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -70,8 +70,8 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 		return &statusError{code, resp.Header}
 	}
 	if e.size < 0 && resp.ContentLength >= 0 {
-		// Check the file's total size against the limit. ContentLength is checked on its own first,
-		// because have+ContentLength could overflow.
+		// Check that the file's total size is within the size limit. Check ContentLength on its own
+		// first, because the sum `have+resp.ContentLength` could overflow.
 		if err := cmp.Or(e.checkSize(resp.ContentLength),
 			e.checkSize(have+resp.ContentLength)); err != nil {
 			return err
@@ -84,9 +84,9 @@ func (m *cachedModel) resume(ctx context.Context, e *fileInfo, partial string) e
 	})
 }
 
-// receive writes a response body to the partially downloaded file, starting at offset "have", which
-// is the number of bytes already downloaded. If the file's size is not known yet, the file is taken
-// to end where the body ends.
+// receive writes a response body to the partially downloaded file. It starts at the offset `have`,
+// which is the number of bytes already downloaded. If the file's size is not known yet, receive
+// assumes that the file ends where the body ends.
 func (e *fileInfo) receive(body io.Reader, partial string, have int64, progress func(int64)) error {
 	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {

@@ -39,8 +39,8 @@ func (c *comparison) zerosAsMissing(differing []int) string {
 		}
 		rows = append(rows, row)
 	}
-	// The error is ignored. If the model rejects the modified rows, there are no predictions, and
-	// no hint is returned.
+	// The error can be ignored. If the model rejects the modified rows, `got` is empty, and the
+	// function returns no hint.
 	got, _ := c.predict(rows)
 	fixed := 0
 	for i := range got {

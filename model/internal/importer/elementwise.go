@@ -25,9 +25,9 @@ func activationOp(name string, compute func(float64) float64) func(c *call) ([]v
 		if x.layer == nil {
 			return f.try(func() (value, error) { return f.mappedConstant(x, compute) })
 		}
-		// Exp of a log-softmax is a softmax, and Log of a softmax is a log-softmax. Merge the two
-		// operators into one layer, so that builder.finish can recognise and remove it if it is the
-		// network's last layer.
+		// Exp applied to a log-softmax gives a softmax, and Log applied to a softmax gives a
+		// log-softmax. Merge such a pair of operators into one layer. If that layer is the
+		// network's last, builder.finish can then recognise and remove it.
 		other := map[[2]string]string{{"exp", "logsoftmax"}: "softmax", {"log", "softmax"}: "logsoftmax"}
 		if kind := other[[2]string{name, x.layer.Kind}]; kind != "" {
 			turned := *x.layer
@@ -156,10 +156,10 @@ func (f *formula) mask(x value, above, otherwise float32) value {
 	return y
 }
 
-// roundsInputs reports whether choir may round differently from the ONNX graph when it computes v
-// from the model's inputs. Raw inputs often lie exactly on a threshold, so different rounding can
-// change the result of a comparison. Weighted sums rarely lie on a threshold, so roundsInputs
-// returns false if v depends on a weight matrix.
+// roundsInputs reports whether choir and the ONNX graph may round differently when they compute v
+// from the model's inputs. This matters if v is compared with a threshold, because raw inputs often
+// equal a threshold exactly. Weighted sums rarely equal a threshold, so the result is false if v
+// depends on a weight matrix.
 func (f *formula) roundsInputs(v value) (rounds bool) {
 	if v.layer == nil || f.err != nil {
 		return false

@@ -6,9 +6,10 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// embed imports an embedding lookup of input ids in a constant table. The graph may first map
-// categories to codes or add offsets to the ids, but choir's embedding layer reads the network's
-// input directly. embed therefore rearranges the table's rows to have the same effect.
+// embed imports an operator that looks up input ids in a constant embedding table. The ONNX graph
+// may transform the ids before the lookup, by mapping categories to integers or by adding offsets.
+// choir's embedding layer reads the network's input directly, so embed rearranges the table's rows
+// to get the same result.
 func (c *call) embed(ids value) (value, error) {
 	table, err := c.constantInput(0, len(c.args[0].shape))
 	if err != nil {

@@ -137,8 +137,8 @@ func (r *Rows) resetDescents() {
 }
 
 // nodeIndices returns, for each row, the index of the tree node that the row reaches at the given
-// level of a tree. Each tree's result stays valid until the next training step. That step reuses
-// the result, so it only has to move the rows down one more level.
+// level of a tree. The result is cached for each tree, and stays valid until the next training
+// step. That step then only has to move the rows down one more level.
 func (r *Rows) nodeIndices(m *paramView, router *router, tree, level int) []uint8 {
 	d, codes := &r.descents[tree%len(r.descents)], m.splitsOf(tree)[:1<<level-1]
 	if len(d.codes) == 0 || len(d.codes) > len(codes) || !slices.Equal(d.codes, codes[:len(d.codes)]) {

@@ -105,9 +105,9 @@ const (
 	maxSetWords = 1 << 19
 )
 
-// These constants are indices into the training state, the first section of the model's parameters.
-// Starting at reachIndex, the state has one element per input. Each element records roughly the
-// highest bin that the input uses; see paramView.stride.
+// These constants are indices into the training state, which is the first section of the model's
+// parameters. The elements from reachIndex onwards correspond to the model's inputs. Each of them
+// records roughly the highest bin that its input uses; see paramView.stride.
 const (
 	stepsIndex = iota
 	seedIndex
@@ -176,8 +176,8 @@ func (m *paramView) numFinished() int { return min(m.steps(), m.Trees) }
 // step.
 func (m *paramView) finishingTree() int {
 	if step := m.steps(); step >= m.Trees {
-		// All trees are complete, so further steps refit their leaves. Start with the last tree and
-		// work backwards, because the first trees have few splits.
+		// All trees are complete, so each further step refits the leaves of one tree. Refit the
+		// last tree first and work backwards, because the earliest trees have few splits.
 		return m.Trees - 1 - step%m.Trees
 	}
 	return m.steps()

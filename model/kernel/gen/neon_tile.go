@@ -78,8 +78,8 @@ func (a *neon) beginTile(name string) {
 	a.op("VMOVI $0, V13.B16")
 }
 
-// loadPairs loads each named argument, and the argument that follows it, into consecutive registers
-// starting at first.
+// loadPairs emits code that loads kernel arguments two at a time. Each name is the first argument
+// of a pair. The arguments go into consecutive registers, starting at register number `first`.
 func (a *neon) loadPairs(first int, names ...string) {
 	for i, name := range names {
 		a.op("LDP %s, (R%d, R%d)", a.argument(name), first+2*i, first+2*i+1)
@@ -157,8 +157,8 @@ func (t neonTile) emit() {
 	for i := 1; i < t.rows; i++ {
 		t.op("ADD R3, R%d, R%d", 7+i, 8+i)
 	}
-	// Loop overhead matters more in a tile with fewer than 16 columns, so unroll eight steps of the
-	// inner dimension instead of four.
+	// Loop overhead matters more in a tile with fewer than 16 columns. Unroll the loop over the
+	// inner dimension eight times instead of the usual four.
 	if t.rows == 4 && t.overlaps {
 		t.adjacent(4, 8, func() { t.fourAlongRows(); t.fourAlongRows() })
 	}
@@ -173,8 +173,9 @@ func (t neonTile) emit() {
 }
 
 // adjacent emits an unrolled loop over the inner dimension k of a matrix product. Each iteration
-// covers the given number of steps. The loop loads several elements at once, so it runs only if
-// they are adjacent in memory. `stride` is the number of the register that holds their stride.
+// advances k by `steps`. The loop loads several matrix elements at once, so it is skipped unless
+// these elements are adjacent in memory. `stride` identifies the register that holds the distance
+// between the elements.
 func (t neonTile) adjacent(stride, steps int, body func()) {
 	loop, rest, skip := t.newLabel("loop"), t.newLabel("rest"), t.newLabel("skip")
 	t.op("CMP $4, R%d", stride)
@@ -253,9 +254,10 @@ func (t neonTile) singleSteps() {
 }
 
 // epilogue emits the code that finishes a tile and stores it. Depending on the kernel's flags, the
-// code scales the sums, adds the existing contents of dst, adds the bias and applies ReLU. The case
-// of only adding to dst has its own faster code. SGD updates use that case, and their sums have few
-// terms.
+// code scales the sums, adds the existing contents of dst, adds the bias and applies ReLU.
+//
+// There is a fast path for adding to dst without a bias or ReLU. SGD updates take this path. Their
+// sums have few terms, so the speed of the epilogue matters.
 func (t neonTile) epilogue() {
 	general, end := t.newLabel("general"), t.newLabel("end")
 	t.op("MOVD R0, R15")
@@ -301,12 +303,13 @@ func (t neonTile) when(flag uint, body func()) {
 	t.label(skip)
 }
 
-// stay is a special value for the stride register of neonTile.load. It means that the pointer is
-// not advanced after the load.
+// The constant `stay` can be passed to neonTile.load in place of a stride register. The pointer is
+// then not advanced after the load.
 const stay = -1
 
-// load reads a row of the tile into consecutive vector registers starting at v. base and stride are
-// register numbers.
+// load emits code that reads a row of the tile into consecutive vector registers, starting at
+// register v. `base` and `stride` are the numbers of the registers that hold the row's address and
+// the distance to the next row.
 func (t neonTile) load(v int, base, stride int) {
 	if t.lanes < 4 {
 		t.op("%s (R%d), F%d", t.scalarMove(), base, v)

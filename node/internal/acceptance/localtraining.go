@@ -112,8 +112,8 @@ func sumFolds(folds [2]model.Evaluation) (sum model.Evaluation) {
 type crossSelection struct {
 	labelTask task.Task
 	best      [2][]int64
-	// The validation rows are split into two halves. heldOut[i] takes the training pass that
-	// performed best on half i, and holds its evaluation on the other half.
+	// The validation rows are split into two halves. heldOut[i] is the evaluation of the training
+	// pass that performed best on half i. It is measured on the other half.
 	heldOut [2]model.Evaluation
 }
 

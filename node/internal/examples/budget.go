@@ -32,8 +32,9 @@ const (
 	minRowMemory = 20 * mib
 	// nonGoMemory is the memory that Go's runtime does not account for, plus a safety margin.
 	nonGoMemory = 12 * mib
-	// fallbackMemory is the default budget if the system does not report its memory size. It also
-	// caps the default for a 32-bit process, which needs address space to map its store.
+	// fallbackMemory is the default budget if the system does not report its memory size. It is
+	// also the largest default budget for a 32-bit process, which must leave address space for
+	// memory-mapping the store.
 	fallbackMemory = 1 << 30
 
 	// DefaultMaxRows is the default limit on the number of rows in a round.
@@ -82,7 +83,7 @@ func parseSize(text string) (int64, error) {
 func (b Budget) SoftLimit() int64 { return b.Memory - nonGoMemory }
 
 // forRows returns the maximum memory for rows and examples. Three quarters of this memory is for
-// the current round. The rest is for model comparisons, which may run at the same time as a round.
+// the current round. The last quarter is for model comparisons, which may run during a round.
 func (b Budget) forRows() int64 { return (b.Memory - programMemory) / 8 * 5 }
 
 // ForPersonalization returns the maximum memory for training a personal model.
@@ -91,8 +92,9 @@ func (b Budget) ForPersonalization() int64 { return b.forModels() / 4 }
 // MemoryError is returned for work that does not fit in the memory budget and cannot be streamed.
 type MemoryError struct {
 	text string
-	// Public states the required and the available memory, in a message that is safe to send to the
-	// coordinators. It is empty if the sizes would reveal something about the node's rows.
+	// Public is a version of the error message that is safe to send to the coordinators. It states
+	// the required and the available memory. It is empty if these sizes would reveal something
+	// about the node's rows.
 	Public string
 }
 

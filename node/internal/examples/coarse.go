@@ -21,9 +21,10 @@ func (r *Reader) Coarse() { r.coarse = true }
 // data of small nodes.
 var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, trainAndValidation: 50}
 
-// inCells rounds `wanted`, the number of newest rows to select, so that the selection consists of
-// whole cells. A cell is a fixed-size group of rows (see Reader.Coarse). `all` is the total number
-// of rows. If no rounded number lies between minRows and maxRows, the result is maxRows.
+// inCells returns how many of the newest rows to select, so that the selection consists of whole
+// cells. A cell is a fixed-size group of rows (see Reader.Coarse). `wanted` is the number before
+// rounding, and `all` is the total number of rows. If no rounded number lies between minRows and
+// maxRows, the result is maxRows.
 func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	cell := cellRows[part]
 	minRows = max(minRows, cell)
@@ -55,8 +56,8 @@ func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
 	return s.count(f)
 }
 
-// coarseBandEnd returns the number of rows in the given age band and the newer bands together. An
-// age band is a group of rows of similar age. `all` is the total number of rows.
+// coarseBandEnd returns the total number of rows in the given age band and in all newer age bands.
+// `all` is the number of rows of any age.
 //
 // The result is rounded to fixed-size groups of rows (see Reader.Coarse). Exact band sizes could
 // reveal each node's row count, even when summed over a fixed set of nodes.
@@ -88,9 +89,11 @@ func (r *Reader) coarseBandStarts() ([]stamp, error) {
 }
 
 // coarseAges returns the number of rows in each age band of a table, and the number of new rows.
-// `all` is the exact total, and `recent` is the exact number of new rows. The results are rounded
-// to fixed-size groups of rows (see Reader.Coarse). Exact results would let a series of requests
-// with different start times reveal when each row arrived.
+// `all` is the exact total, and `recent` is the exact number of new rows.
+//
+// The results are rounded to fixed-size groups of rows (see Reader.Coarse). Without rounding, the
+// coordinators could learn when each row arrived by repeatedly asking for the number of rows since
+// different times.
 func coarseAges(all, recent int) (a Ages) {
 	newer, cell := 0, cellRows[trainAndValidation]
 	for band := range a.Bands {

@@ -35,16 +35,17 @@ type Pool struct {
 type tableCache struct {
 	key      string
 	revision uint64
-	// The `changes` flag is true if the table's rows have changed since they were last used for
-	// training. Only training with the same schema, statistics and row selection is considered.
+	// `changes` is true if the table's rows have changed since the last time that they were used
+	// for training. It is false if the schema, the statistics or the row selection have changed
+	// too.
 	changes bool
 	sets    map[store.Part]*exampleSet
 	cache   fedavg.Cache // data that training derives from the examples
-	// `streamed` is true if the derived data in the `cache` field was built from streamed examples.
-	// That data is then kept when the table's rows change.
+	// `streamed` is true if the `cache` field was built from examples that were streamed from the
+	// store. Such a cache is kept when the table's rows change.
 	streamed bool
-	// Some models, such as trees, learn from sums over examples and keep state for each example.
-	// `tallied` is true once the size of that state has been added to the `bytes` field.
+	// Some models, such as trees, keep training state for each example. `tallied` is true once the
+	// size of that state has been added to the `bytes` field.
 	tallied bool
 
 	// order is the table's index by time. It is kept when the cached examples are dropped.
@@ -109,7 +110,8 @@ func (p *Pool) Background(table *store.Store, schema *schemas.Schema) (*Reader, 
 
 // reserve records that a round is about to allocate memory. `stay` is the number of bytes that will
 // remain cached, and `passing` is the number of bytes that are needed only temporarily. If the
-// total would exceed the reader's limit, reserve evicts the cached examples of other tables.
+// pool's memory use would then exceed the reader's limit, reserve evicts the cached examples of
+// other tables.
 func (r *Reader) reserve(stay, passing int64) {
 	p := r.pool
 	p.mu.Lock()

@@ -11,12 +11,12 @@ import (
 )
 
 // SetWindows restricts the reader to recent rows. The window `train` applies to the training rows,
-// and the window `judge` to the validation rows. Item histories are still built from all rows.
-// Reader.Private ignores both windows.
+// and the window `judge` to the validation rows. Item histories are still built from all rows. The
+// method Reader.Private ignores both windows.
 //
-// A window starts at a fixed point in time order, regardless of the split. Rows with older times
-// therefore stay outside the window even if they are imported later. If a window has too few rows
-// of a split, it starts earlier for that split; see SetMinRows.
+// A window starts at a fixed timestamp, which does not depend on the split. Rows with older
+// timestamps stay outside the window, even if they are imported later. As an exception, the window
+// is extended for a split that has too few rows in it; see SetMinRows.
 func (r *Reader) SetWindows(train, judge review.Window) {
 	r.train, r.eval, r.since = train, judge, judge.At
 }
@@ -38,26 +38,26 @@ func (r *Reader) SetMinRows(part store.Part, rows int) {
 // over the minimum set by SetMinRows. It must not be combined with Reader.Coarse.
 func (r *Reader) ArrivedSince(t time.Time) { r.arrived = max(t.Unix(), 0) }
 
-// ExcludeTrained makes the reader skip validation rows that private jobs train on.
+// ExcludeTrained makes the reader skip any validation rows that private jobs use for training.
 func (r *Reader) ExcludeTrained() { r.excludeTrained = true }
 
 func (r *Reader) wasTrainedOn(block int, part store.Part) bool {
 	return r.excludeTrained && part == store.Validation && r.snapshot.TrainsPrivately(block)
 }
 
-// windowKey is the key under which the start of a review.Window is cached. Its time is in seconds,
-// which is the resolution of the store's arrival times.
+// windowKey is the map key for caching the start of a review.Window. It holds the window's
+// reference time in seconds, because the store records arrival times in seconds.
 type windowKey struct {
 	at     int64 // Unix time in seconds
 	newest uint32
 }
 
-// windowStart is the point in time order at which a window of recent rows starts.
+// windowStart is the timestamp at which a window of recent rows starts.
 type windowStart struct {
 	stamp
-	// settled is true if rows have arrived after the window's reference time (review.Window.At).
-	// New rows can then no longer move the window's start, so the start stays cached when the table
-	// changes.
+	// `settled` is true if rows have arrived after the window's reference time (review.Window.At).
+	// From then on, new rows cannot move the window's start, so the start can stay cached when the
+	// table changes.
 	settled bool
 }
 
@@ -65,9 +65,8 @@ type windowStart struct {
 // two: its training window and its evaluation window.
 const maxWindowStarts = 32
 
-// startOf returns the point in time order at which a window of recent rows starts. The window's
-// size is a fraction of all training and validation rows, including those that the job's schema
-// skips.
+// startOf returns the timestamp at which a window of recent rows starts. The window's size is a
+// fraction of all training and validation rows, including the rows that the job's schema excludes.
 func (r *Reader) startOf(w review.Window) (stamp, error) {
 	if w.All() {
 		return earliest, nil
@@ -99,8 +98,9 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 		return earliest, err
 	}
 	if then := (stamp{time: key.at}); first > key.at && r.order.column != "" && then.before(s.stamp) {
-		// All rows were imported after the window's reference time. Extend the window to include
-		// every row that is dated after the reference time.
+		// The node imported its first rows only after the window's reference time. Move the
+		// window's start back to the reference time, so that the window includes every row with a
+		// later date.
 		s.stamp = then
 	}
 	if len(r.order.starts) >= maxWindowStarts {
@@ -116,9 +116,9 @@ func shareOf(rows int, millionths uint32) int {
 	return int((int64(rows)*int64(millionths) + review.WholePPM - 1) / review.WholePPM)
 }
 
-// bandStarts divides the rows into age bands (groups of rows of similar age), and returns the point
-// in time order at which each band starts. The result is exact for a table of up to maxSampleStamps
-// rows, and is otherwise estimated from a sample.
+// bandStarts divides the rows into age bands, and returns the timestamp at which each band starts.
+// The result is exact for a table of up to maxSampleStamps rows. For a larger table, it is
+// estimated from a sample.
 func (r *Reader) bandStarts() ([]stamp, error) {
 	if r.bands != nil {
 		return r.bands, nil
@@ -154,8 +154,8 @@ func bandOf(starts []stamp, at stamp) int {
 type Ages struct {
 	Bands  [review.Bands]int64
 	Window int64 // rows in the training window
-	// New is the number of rows that arrived after the time set by NewSince or SetWindows. If the
-	// reader has no evaluation window, all rows count as new.
+	// New is the number of recently arrived rows. NewSince or SetWindows sets the time after which
+	// a row counts as recent. If the reader has no evaluation window, all rows are counted.
 	New int64
 }
 
@@ -224,9 +224,9 @@ type Chunk struct {
 }
 
 // ByAge passes the validation rows to the callback, up to the round's row limit. It includes rows
-// that are older than the evaluation window. Each call receives rows from a single age band (group
-// of rows of similar age). inEvalWindow is true for the rows that Evaluate uses. The order of the
-// rows is deterministic.
+// that are older than the evaluation window. Each call receives rows from a single age band. The
+// callback's inEvalWindow argument is true if the rows are inside the evaluation window, which
+// means that Reader.Evaluate uses them too. The order of the rows is deterministic.
 func (r *Reader) ByAge(do func(band int, inEvalWindow bool, c Chunk) error) error {
 	starts, err := r.bandStarts()
 	if err != nil {

@@ -45,8 +45,8 @@ type Member struct {
 	searches  transport.Backoff
 	renewal   renewal
 	refusal   atomic.Pointer[refusal.Error] // why the node rejected the latest roster
-	// declinedRoster is the version of a roster that the node received in a poll and rejected.
-	// Polls report this version so that the coordinators do not send it again.
+	// declinedRoster is the version of a roster that the node has rejected. The node reports this
+	// version when it polls, so that the coordinators do not send the same roster again.
 	declinedRoster uint64
 	lastWarning    string
 }

@@ -14,9 +14,9 @@ import (
 // order: a full model first, followed by its variants.
 type comparer struct {
 	layout gate.Layout
-	// `full` holds the predictions of the full model, and `current` those of the model that is
-	// being evaluated. `full` is nil until the full model's evaluation has finished, and again
-	// after its last variant.
+	// `full` holds the predictions of the full model. It is set from the end of that model's
+	// evaluation until its last variant has been evaluated, and is nil otherwise. `current` holds
+	// the predictions of the model that is being evaluated.
 	full, current *gate.Recorder
 	// distances holds, for each variant evaluated so far, how much its predictions differ from the
 	// full model's.
@@ -50,9 +50,11 @@ func (c *comparer) next() {
 }
 
 // compare is like evaluateModel, but also compares a variant's predictions with those of the full
-// model. If `reviewed` is true, it also collects the model's concept drift statistics (see package
-// review). The model is then run twice, because those statistics need different rows in a different
-// order.
+// model.
+//
+// If `reviewed` is true, compare also collects statistics for detecting concept drift (see package
+// review). This requires running the model a second time, because the statistics use other rows
+// than the evaluation does, and read them in another order.
 func (w *Trainer) compare(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, reviewed bool, r *reviewer,
 ) (e model.Evaluation, err error) {

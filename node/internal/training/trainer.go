@@ -62,7 +62,7 @@ type Trainer struct {
 	// reduce the memory that is available for a new task. Sessions may be nil.
 	Sessions *masking.Sessions
 
-	// Fetch returns a blob to which a task of the job refers.
+	// Fetch returns the blob with the given id. The blob is needed by one of the job's tasks.
 	Fetch func(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error)
 	// Pause is called before each training step, to give predictions priority. It may be nil.
 	Pause func()
@@ -177,9 +177,8 @@ func (w *Trainer) Work(
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {
-		// The update shares its buffer with the model file. Without secure aggregation, the update
-		// is no longer needed, so the buffer can be recycled. A masked round would still need the
-		// update.
+		// Recycle the model file's buffer, which the update also uses. This is safe only without
+		// secure aggregation, because a masked round still needs the update after this point.
 		memory.Reuse(w.file)
 	}
 	return nil
@@ -251,17 +250,18 @@ func (w *Trainer) computeOnce(
 }
 
 // minEvalRows is the minimum number of validation rows to read when a task evaluates only recent
-// rows. With fewer rows, a node could almost never detect that a model is worse. Requiring more
-// would force small nodes to use old rows, possibly from long before a concept drift.
+// rows. With fewer rows, a node could almost never detect that one model is worse than another. A
+// higher minimum would force small nodes to use old rows, possibly from long before a concept
+// drift.
 const minEvalRows = 5
 
-// applyWindows restricts a task to recent rows, as selected by its training window and its
-// evaluation window. If the training window has fewer rows than the job's minimum_examples setting,
-// it is widened. An earlier check has confirmed that the table has enough rows.
+// applyWindows restricts a task to the recent rows in its training window and its evaluation
+// window. The training window is widened if it has fewer rows than the job's minimum_examples
+// setting. An earlier check has confirmed that the whole table has enough rows.
 //
 // Private jobs ignore both windows, because one row must not affect which other rows are read. If
-// the job is masked or the rows are protected, the windows' boundaries are rounded, so that no
-// choice of windows can isolate a single row.
+// the job is masked or the rows are protected, the windows' boundaries are rounded. The rounding
+// ensures that no choice of windows can isolate a single row.
 func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
 	train, evalWindow := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
 	if err := cmp.Or(train.Check(), evalWindow.Check()); err != nil {

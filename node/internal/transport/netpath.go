@@ -20,8 +20,8 @@ const (
 	// quietTimeout is how long a call on a fast connection may receive no data before the node
 	// sends a liveness probe.
 	quietTimeout = time.Second
-	// ResponseTimeout is how long the node waits for data after a liveness probe before it moves
-	// the call to another coordinator.
+	// ResponseTimeout is how long the node waits for a response to a liveness probe. If no data
+	// arrives in this time, the node moves its call to another coordinator.
 	ResponseTimeout = 800 * time.Millisecond
 	// deadTimeout is how long the node waits for data after a liveness probe before it closes the
 	// connection.
@@ -50,7 +50,8 @@ const (
 // netPath holds the node's measurements of its network path to the coordinators. All timeouts are
 // derived from them.
 type netPath struct {
-	// up and down enforce the node owner's bandwidth limit. They are nil if there is no limit.
+	// `up` and `down` enforce the node owner's bandwidth limit on uploads and downloads. They are
+	// nil if there is no limit.
 	up, down *rate.Limiter
 	bytes    atomic.Int64 // total bytes sent and received
 	// deadConns counts the connections that were closed as unresponsive since the last successful
@@ -61,10 +62,11 @@ type netPath struct {
 	measured  bool
 	roundTrip time.Duration
 	record    time.Duration // time to send one TLS record
-	// busy is the response delay that a coordinator last reported because of its load.
+	// `busy` is how long a coordinator under load may take to respond, according to the latest
+	// report from a coordinator.
 	busy time.Duration
-	// fetched is the speed of the last download, expressed as the number of bytes that arrive
-	// within inlineTime.
+	// `fetched` is the number of bytes that would arrive within inlineTime at the speed of the last
+	// download.
 	fetched float64
 	// lastWindow is the congestion window, in bytes, that the last upload reached. The next upload
 	// starts from it.
@@ -114,15 +116,15 @@ func (c *Client) IsHighLatency() bool {
 	return roundTrip >= highRoundTrip
 }
 
-// recordBusy records the response delay that a coordinator reports because of its load.
+// recordBusy records how long a coordinator under load has said that it may take to respond.
 func (l *netPath) recordBusy(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.busy = min(d, maxBusy)
 }
 
-// state returns the measured round-trip time, and the response delay that a coordinator last
-// reported.
+// state returns the measured round-trip time and the coordinators' expected response delay
+// (`busy`). A coordinator reports such a delay when it is under load.
 func (l *netPath) state() (roundTrip, busy time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -232,8 +234,8 @@ func ParseBandwidth(text string) (float64, error) {
 	unit := strings.TrimLeft(text, "0123456789.")
 	number, err := strconv.ParseFloat(strings.TrimSuffix(text, unit), 64)
 	if unit = strings.TrimSuffix(strings.TrimSpace(unit), "/s"); unit != "" {
-		// Only the unit's prefix (k, M or G) is case-insensitive. In the rest, b means bits and B
-		// means bytes.
+		// Convert only the unit's first letter (k, M or G) to lower case. Case matters in the rest
+		// of the unit, where "b" means bits and "B" means bytes.
 		unit = strings.ToLower(unit[:1]) + unit[1:]
 	}
 	bytes, known := map[string]float64{"kbit": 125, "kbps": 125, "mbit": 125e3, "mbps": 125e3,
@@ -258,7 +260,8 @@ func (l *netPath) limit(perSecond float64) {
 	}
 }
 
-// Busy returns the response delay that the coordinators last reported because of their load.
+// Busy returns how long a coordinator under load may take to respond, according to the latest
+// report from a coordinator.
 func (c *Client) Busy() time.Duration {
 	_, busy := c.path.state()
 	return busy

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// WaitFlag adds the --wait flag to a command. It is for scripts that run the command right after
-// starting a daemon.
+// WaitFlag adds the --wait flag, which makes a command retry until it succeeds or a timeout passes.
+// The flag is for scripts that run the command right after starting a daemon.
 type WaitFlag struct {
 	Wait time.Duration `help:"Keep trying for this long, such as 30s." placeholder:"DURATION"`
 }

@@ -9,8 +9,8 @@ import (
 )
 
 // SubmitOrder assigns the next sequence number to a recall or erasure order, signs the order with
-// the user's credential, and submits it. The secret argument is data that only the order's target
-// nodes may read. It may be nil.
+// the user's credential, and submits it. `secret` holds data that only the order's target nodes may
+// read, or is nil.
 func (f *Federation) SubmitOrder(ctx context.Context, o *audit.Order, secret []byte) error {
 	list, err := f.Orders().List(ctx, &choirv1.ListOrdersRequest{Action: o.Action, Model: o.Model})
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// KeyFingerprint returns the fingerprint of a public key, in the format that choir coordinator
-// --join prints.
+// KeyFingerprint returns the fingerprint of a public key, in the format that `choir coordinator
+// --join` prints.
 func KeyFingerprint(key []byte) string {
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:])

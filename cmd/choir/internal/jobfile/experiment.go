@@ -22,8 +22,8 @@ import (
 // copied unchanged. The settings `seeds` and `cohort`, and some settings under `fleet`, have other
 // names in a job. The sections `data`, `partition` and `evaluation` apply only to simulations.
 
-// experimentKey checks whether err reports an unknown key that would be valid in an experiment
-// file. It returns that key, or "" for any other error.
+// experimentKey returns the unknown YAML key that err reports, if that key would be valid in an
+// experiment file. Otherwise it returns "".
 func experimentKey(err error) string {
 	key := unknownTopKey(err)
 	if slices.Contains(yamlfile.Keys(reflect.TypeFor[simulate.Experiment]()), key) {
@@ -32,9 +32,9 @@ func experimentKey(err error) string {
 	return ""
 }
 
-// readExperimentJob reads a job from an experiment file, and prints the sections that it ignores.
-// It is called after the file failed to parse as a job. `refused` is that parse error, and `key` is
-// the YAML key that caused it.
+// readExperimentJob reads a job from an experiment file, and prints the names of the sections that
+// a job ignores. It is called after the file has failed to parse as a job file. `refused` is that
+// parse error, and `key` is the YAML key that caused the error.
 func readExperimentJob(
 	path, key string, refused error, stderr io.Writer,
 ) (j job.Description, err error) {
@@ -103,8 +103,8 @@ func experimentToJob(x *simulate.Experiment) (job.Description, error) {
 	return j, nil
 }
 
-// withExperimentKeys adds a hint to an error about a job key that has a different name in an
-// experiment file.
+// withExperimentKeys adds a hint to an error about a job setting, if that setting has a different
+// name in experiment files. The hint gives the name to use.
 func withExperimentKeys(err error) error {
 	var settingErr *setting.Error
 	if !errors.As(err, &settingErr) ||

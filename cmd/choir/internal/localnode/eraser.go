@@ -22,8 +22,8 @@ type Eraser interface {
 	Leave(ctx context.Context, how node.Leaving) error
 }
 
-// WithEraser calls f with the node's Eraser, and returns the node's name. If f is slow, it prints
-// `activity` as a progress message.
+// WithEraser calls f with the node's Eraser, and returns the node's name. If f is slow, WithEraser
+// prints the text in `activity` as a progress message.
 func (n Flag) WithEraser(
 	ctx context.Context, t *cli.Terminal, activity string, f func(Eraser) error,
 ) (name string, err error) {

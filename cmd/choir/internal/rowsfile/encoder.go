@@ -96,9 +96,10 @@ var errNoText = usererr.WithHint(
 	"omit --encoder, or declare the column in the schema as {name: NAME, kind: text}")
 
 // setEncoder makes every text column in s use the named encoder instead of hashed n-grams. It does
-// nothing if name is empty. If the file also has non-text columns besides the label, setEncoder
-// prints a note that lists the encoded columns. The user may have expected the others to be encoded
-// too.
+// nothing if `name` is empty.
+//
+// The user may expect the encoder to apply to all columns. If there are non-text columns besides
+// the label, setEncoder therefore prints a note that lists the encoded columns.
 func setEncoder(t *cli.Terminal, s *schemas.Schema, name string) error {
 	if name == "" {
 		return nil
@@ -130,9 +131,9 @@ func (d *Drafted) SetEncoder(t *cli.Terminal, name, file string) (err error) {
 	return err
 }
 
-// moveEncoders adapts the user's schema so that it can be copied to the directory `to`. It makes
-// the paths of text encoders relative to that directory. If from.Encoder is set, that encoder
-// replaces all others. moveEncoders modifies s, and returns the updated YAML text with its comments
+// moveEncoders prepares the user's schema for being copied to the directory `to`. It makes the
+// paths of text encoders relative to that directory. If `from.Encoder` is set, every text column
+// uses that encoder. moveEncoders modifies s, and returns the updated YAML text with its comments
 // preserved.
 func (from SchemaSource) moveEncoders(
 	s *schemas.Schema, text []byte, to string,

@@ -137,9 +137,12 @@ func selectTables(all []string) (files, skipped []string) {
 }
 
 // isParquetDataset reports whether a directory holds a single table that is split into Parquet
-// files. Such a directory has a marker file, partition subdirectories such as shop=a, or numbered
-// part files. If anyNames is true, it is enough that the directory has Parquet files. The result is
-// always false if it also has data files in other formats.
+// files. The directory must have Parquet files, and no data files in other formats. Unless anyNames
+// is true, it must also have one of these:
+//
+//   - a marker file, such as _SUCCESS;
+//   - partition subdirectories, such as "shop=a";
+//   - numbered part files.
 func isParquetDataset(dir string, anyNames bool) bool {
 	marked, numbered, parts, others := false, true, false, false
 	// Errors are reported later, when the directory is read.

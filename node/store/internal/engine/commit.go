@@ -65,9 +65,9 @@ func (tx *Tx) Commit() error {
 	return err
 }
 
-// wrappingKey returns the key with which the commit encrypts the table's index (the directory). If
-// the transaction destroys data, wrappingKey first creates a new key and records that key's name in
-// the next state.
+// wrappingKey returns the key with which the commit encrypts the table's index. If the transaction
+// destroys data, wrappingKey first creates a new encryption key and records its name in the new
+// state (`next`).
 func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
 	if KeepsTexts(next.Schema) && !tx.db.keys.texts {
 		if err := tx.db.exclusively(tx.db.keys.markTexts); err != nil {
@@ -187,8 +187,8 @@ func merge[K cmp.Ordered, E any](list []*E, changes map[K]*E, compare func(*E, K
 	return append(merged, list...)
 }
 
-// diff returns the directory entries that the transaction adds and removes. A replaced entry
-// appears in both lists.
+// diff returns the entries that the transaction adds to and removes from the table's index. A
+// replaced entry appears in both lists.
 func (tx *Tx) diff() (added, removed []entry) {
 	base := tx.base.state
 	added, removed = differ(added, removed, tx.written, base.Block)
@@ -212,8 +212,8 @@ func differ[K cmp.Ordered, E interface {
 	return added, removed
 }
 
-// persist makes the next state durable by writing it to the journal if possible, and otherwise to
-// the bbolt file.
+// persist makes the new state (`next`) durable. It writes the changes to the journal if possible,
+// and otherwise to the bbolt file.
 func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error {
 	drift, err := tx.hintDrift()
 	if err != nil {
@@ -236,9 +236,9 @@ func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error
 	return nil
 }
 
-// checkpoint saves the new state (`next`) to the bbolt file in one bbolt transaction. It first
-// writes the changes that so far exist only in the journal. It then writes this transaction's
-// unsaved blobs and its entries in the table's index.
+// checkpoint saves the new state (`next`) to the bbolt file in a single bbolt transaction. It first
+// writes the earlier changes that exist only in the journal. It then writes the unsaved blobs and
+// the index entries of tx.
 func (tx *Tx) checkpoint(next *State, wrap *seal.Box, added, removed []entry) error {
 	toSeal, root, keep := slices.Values(added), tx.db.sealRoot(next.root), tx.keepsJournal()
 	if tx.destroys {
@@ -289,10 +289,10 @@ func (tx *Tx) putMeta(btx *bbolt.Tx, root []byte) error {
 	return err
 }
 
-// breakIfStored marks the database as broken if a commit that returned an error was written to the
-// file anyway. This can happen if only the sync failed, and is detected by finding the commit's
-// root record in the file. The in-memory state is then out of date. Without the mark, Abort would
-// delete committed rows.
+// breakIfStored is called after a commit has returned an error. The commit may have reached the
+// file anyway, for example if only the sync failed. breakIfStored detects this by looking for the
+// commit's root record in the file. If the record is there, the in-memory state is out of date, so
+// breakIfStored marks the database as broken. This prevents Abort from deleting the committed rows.
 func (db *DB) breakIfStored(root []byte) {
 	_ = db.view(func(btx *bbolt.Tx) error {
 		if bytes.Equal(btx.Bucket(bucketMeta).Get(metaRoot), root) {
@@ -308,8 +308,8 @@ func (tx *Tx) publish(next *State, added, removed []entry) {
 	db, kept := tx.db, map[uint64]bool{}
 	for _, e := range added {
 		if id := e.content().id; !tx.ownBlobs[id] {
-			// Only the set of hidden rows changed, so the new version of the block reuses the old
-			// blob. That blob must not be deleted.
+			// The transaction only changed which of the block's rows are hidden from readers. The
+			// new version of the block reuses the old blob, so that blob must not be deleted.
 			kept[id] = true
 		}
 	}

@@ -15,18 +15,17 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// readSettings returns digests of the source's format options and sheet name. They reveal when a
-// file is imported again with different options, which can produce different rows. Such a file is
-// read again and compared with the rows of its earlier import.
-
+// readSettings returns digests of the source's format options and sheet name. The digests are used
+// to detect that a file is being imported again with different options. Different options can
+// produce different rows, so the file is then read again and compared with its earlier import.
 func (src *Source) readSettings() (w engine.ReadSettings) {
 	short := func(v any) string {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q", v))
 		return fmt.Sprintf("%x", sum[:6])
 	}
 	how := &src.CSV
-	// Record no format options for rows that are not in the format of the table's usual files. The
-	// node owner did not choose the options for such rows.
+	// Record no format options if the source has a different format from the table's usual files.
+	// The node owner did not choose the options for such a source.
 	if src.Unrelated {
 		return w
 	}
@@ -70,8 +69,8 @@ func importOfFile(st *engine.State, digest string, src *Source) *engine.ImportRe
 // isComplete reports whether an import stored all rows of its file and has lost none to damage.
 func isComplete(r *engine.ImportRecord) bool { return r != nil && r.Lost == 0 && !r.Partial }
 
-// repeatedImport returns the earlier import of the source if reading the source again would add
-// nothing. Otherwise it returns nil.
+// repeatedImport returns an earlier import of the same file, or nil if the file must be read. The
+// earlier import must be complete, and the format options must not have changed since.
 func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import {
 	if r := importOfFile(st, digest, src); isComplete(r) && !src.hasNewSettings(r) {
 		return &r.Import
@@ -124,9 +123,9 @@ func (f *fileWriter) equalRows(
 	return pairs, v, nil
 }
 
-// checkReimportedRows is used when a file is imported again into a table without a key. It returns
-// an error if new format options produce different rows from the file, because the new rows cannot
-// replace the stored ones without a key. The earlier import (old) may be nil.
+// checkReimportedRows checks a file that is imported again into a table without a key column. It
+// returns an error if new format options change the file's rows. Without a key column, the changed
+// rows could not replace the stored ones. The earlier import (`old`) may be nil.
 func (f *fileWriter) checkReimportedRows(
 	ctx context.Context, old *engine.ImportRecord, read validate.Skipped,
 ) error {
@@ -144,10 +143,10 @@ func (f *fileWriter) checkReimportedRows(
 const noKeyToReplace = "different rows, which cannot replace the stored rows because the table " +
 	"has no key"
 
-// checkReimportedKeys is used when a file is imported again into a table with a key. It returns an
-// error if new format options produce different keys from the file. The file's rows would then be
-// added a second time, instead of replacing the stored rows. The new options may have been given
-// explicitly or saved by the table.
+// checkReimportedKeys checks a file that is imported again into a table with a key column. It
+// returns an error if new format options change the values in that column. The file's rows would
+// then be added a second time, instead of replacing the stored rows. The new options may come from
+// this import or from the table's saved options.
 func (f *fileWriter) checkReimportedKeys(old *engine.ImportRecord, done *Imported) error {
 	if old == nil || !old.ByKey || !f.src.hasNewSettings(old) && !f.keysDependOnFormat() {
 		return nil

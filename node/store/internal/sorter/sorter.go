@@ -16,8 +16,8 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// Record is the unit of sorting. Records are ordered by their first two words; the sort is not
-// stable.
+// Record is an item to be sorted. Records are ordered by element 0 and then by element 1. The sort
+// is not stable.
 type Record [5]uint64
 
 func compare(a, b *Record) int {
@@ -31,7 +31,7 @@ const (
 	runRecords  = 1 << 16 // records sorted in memory at a time (2.5 MiB)
 	pageRecords = 256     // records per page; sorted runs are read from disk one page at a time
 	recordBytes = 8 * len(Record{})
-	pageBytes   = pageRecords*recordBytes + 16 // including the GCM authentication tag
+	pageBytes   = pageRecords*recordBytes + 16 // 16 bytes for the GCM authentication tag
 )
 
 // Sorter collects records and returns them in sorted order. It uses 2.5 MiB of memory, plus 20 KiB
@@ -169,7 +169,7 @@ func (s *Sorter) merge() (*merging, error) {
 	return m, nil
 }
 
-// fill reads a run's next page.
+// fill reads the next page of the sorted run r from disk.
 func (m *merging) fill(r *run) error {
 	m.page = slices.Grow(m.page[:0], pageBytes)[:pageBytes]
 	_, err := m.file.ReadAt(m.page, r.next*int64(pageBytes))

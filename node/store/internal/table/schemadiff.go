@@ -11,8 +11,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// SchemaDifference describes the first difference between a node's schema (`own`) and the required
-// schema (`want`). `who` is "job" or "store", depending on which of them requires that schema.
+// SchemaDifference describes the first difference between a node's schema (`own`) and a required
+// schema (`want`). `who` names the source of the required schema in the description, and is "job"
+// or "store".
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	held := ColumnsByName(own)
 	for i := range want.Columns {

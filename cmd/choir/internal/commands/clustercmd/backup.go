@@ -65,9 +65,9 @@ func (c *backupCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	})
 }
 
-// copyVerified copies a cluster backup to w and verifies it while copying. Verifying the file
-// afterwards is not possible: it may be encrypted to a recipient's public key, and the command does
-// not have the private key.
+// copyVerified copies a cluster backup to w and verifies it while copying. The written file cannot
+// be verified afterwards, because it may be encrypted and this command does not have the decryption
+// key.
 func copyVerified(w io.Writer, backup io.Reader, warnings io.Writer) error {
 	copied := &errTrackingReader{r: io.TeeReader(backup, w)}
 	_, err := coordinator.VerifyBackup(copied)

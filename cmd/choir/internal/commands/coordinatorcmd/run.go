@@ -58,8 +58,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	log = log.With("coordinator", file.Name)
 	cfg, deps := file.Config(), file.Deps(t, log, version)
 	if !coordinator.Furnished(cfg.Dir) && (c.Bootstrap || c.Join != "") {
-		// Listen first, so that an unusable address fails before it is stored or sent to the
-		// federation.
+		// Start listening first. If the address is unusable, the command then fails before it
+		// stores the address or sends it to the federation.
 		if deps.Listener, err = net.Listen("tcp", cmp.Or(cfg.Listen, cfg.Address)); err != nil {
 			return c.addHint(file, err)
 		}
@@ -90,8 +90,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	return nil
 }
 
-// addHint adds a hint to a startup error and, where possible, its location in the configuration
-// file.
+// addHint adds a hint to a startup error. Where possible, it also adds the location of the faulty
+// setting in the configuration file.
 func (c *runCommand) addHint(file coordinatorfile.File, err error) error {
 	if errors.Is(err, coordinator.ErrNoIdentity) {
 		return usererr.WithHint(err,

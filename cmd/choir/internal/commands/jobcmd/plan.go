@@ -35,9 +35,9 @@ func newPlanView(s *choirv1.JobStatus) *planView {
 	if json.Unmarshal(s.Algorithm, &p.Settings) != nil {
 		return nil
 	}
-	// The job's status omits the codec if updates are not compressed, and the histogram setting if
-	// histograms are exact. Show both settings anyway, because users may copy this output to a job
-	// file. In a job file, omitting them would turn on compression and coarse histograms.
+	// The job's status omits two settings when they are turned off: the compression codec and
+	// coarse histograms. Show both anyway, because users may copy this output to a job file. A job
+	// file that omits these settings turns both features on.
 	p.Compression.Codec = cmp.Or(p.Compression.Codec, job.NoCodec)
 	job.SetExactHistograms(&p.Settings)
 	if s.ReleasesBest {
@@ -77,9 +77,9 @@ type termsCache struct {
 	cached *choirv1.JobStatus // nil until the first successful fetch
 }
 
-// addTo adds the job terms to the status s. It fetches the terms again whenever the job's last
-// round or settings have changed. If no fetch has succeeded yet, it removes the settings from s,
-// because the number of rounds would be wrong without the terms.
+// addTo adds the job terms to the status s. It fetches the terms again whenever s.LastRound or the
+// job's settings have changed. If no fetch has succeeded yet, addTo removes the job's settings from
+// s. Without the terms, the settings would show the wrong number of rounds.
 func (w *termsCache) addTo(ctx context.Context, s *choirv1.JobStatus) {
 	if w.cached == nil || w.cached.LastRound != s.LastRound ||
 		!bytes.Equal(w.cached.Algorithm, s.Algorithm) {

@@ -110,7 +110,7 @@ func formatMetric(f *choirv1.Figure) string {
 	return f.Title + " " + format.Metric(float64(f.Millionths)/1e6)
 }
 
-// rejectionKinds rewords alerts about rejected imports. It replaces a terse stored reason for the
-// rejection with a clearer description.
+// rejectionKinds rewords alerts about rejected imports. It replaces the short reason from the
+// import log with a clearer description.
 var rejectionKinds = strings.NewReplacer("was rejected ("+string(importlog.OtherColumns)+")",
 	"was rejected (a column is missing or unexpected)")

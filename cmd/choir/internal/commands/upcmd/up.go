@@ -1,10 +1,10 @@
-// Package upcmd implements `choir up`, which runs a whole federation from the directory that choir
-// try wrote. It also implements `choir invite` and `choir join`, which add other machines to that
+// Package upcmd implements `choir up`, which runs a whole federation from a directory created by
+// `choir try`. It also implements `choir invite` and `choir join`, which add other machines to that
 // federation.
 //
 // The coordinator and the nodes are the same as in any other deployment, but they run in one
-// process, so none of them outlives the command. Every start-up step is idempotent, so choir up can
-// be killed at any point and restarted.
+// process, so none of them outlives the command. Every start-up step is idempotent, so `choir up`
+// can be killed at any point and restarted.
 package upcmd
 
 import (
