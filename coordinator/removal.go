@@ -26,9 +26,10 @@ const (
 	// removalCheckInterval is how often a coordinator without a leader checks whether it has been
 	// removed.
 	removalCheckInterval = 2 * time.Second
-	// restoreCheckInterval is how often a coordinator checks whether the federation was restored
-	// from a backup without it. The check runs even while there is a leader, because the old
-	// coordinators could elect their own leader and would then never notice the restore.
+	// restoreCheckInterval is how often a coordinator checks whether it was left out when the
+	// federation was restored from a backup. The check runs even while there is a leader.
+	// Otherwise, the coordinators that were left out could elect their own leader and never notice
+	// the restore.
 	restoreCheckInterval = time.Minute
 )
 
@@ -87,8 +88,9 @@ func clampToValidity(leaf *x509.Certificate, now time.Time) time.Time {
 	return now
 }
 
-// membershipEnded reports whether this coordinator's log shows that id was revoked or removed.
-// Unlike admit, it returns false for an identity that the log does not mention at all.
+// membershipEnded reports whether this coordinator's log shows that the given identity was revoked
+// or removed. It returns false for an identity that the log does not mention, although the `admit`
+// method rejects such an identity.
 func (c enrolmentService) membershipEnded(id seal.Identity) bool {
 	s := c.replica.State()
 	switch id.Role {

@@ -13,8 +13,8 @@ import (
 	"choir.example/model"
 )
 
-// Settings describes an algorithm with the same sections as job and experiment files. A field with
-// the zero value uses its default.
+// Settings describes an algorithm. Its fields correspond to the sections of job and experiment
+// files. A field with the zero value uses its default.
 type Settings struct {
 	// model architecture; default: one that suits the schema
 	Architecture model.Architecture `json:"architecture" yaml:"architecture"`
@@ -33,8 +33,9 @@ type Settings struct {
 	// named strings, numbers and booleans that are passed to the trainers of an external model; see
 	// docs/how-to/trainer.md
 	ForTrainer map[string]any `json:"settings,omitempty" yaml:"settings"`
-	// Running lists the parameter ranges of running statistics. They are averaged directly,
-	// regardless of the strategy and the grid. FitTo sets this field.
+	// Running lists the ranges of parameters that hold running statistics, as in batch
+	// normalisation. These parameters are simply averaged, whatever the strategy and the
+	// quantisation grid. FitTo sets this field.
 	Running []model.Range `json:"running,omitempty" yaml:"-"`
 }
 
@@ -44,8 +45,8 @@ type LocalSettings struct {
 	Epochs int `json:"epochs,omitempty" yaml:"epochs" usual:"1"`
 	// number of examples per training step; default: 32
 	Batch int `json:"batch,omitempty" yaml:"batch" usual:"32"`
-	// learning rate. If it is unset, some architectures choose their own optimiser and rate (text
-	// uses adam at 0.01), and DP-SGD derives the rate from the clip norm and the noise
+	// learning rate; if unset, some architectures choose their own optimiser and rate (text models
+	// use adam with a rate of 0.01), and DP-SGD derives the rate from the clip norm and the noise
 	LearningRate float64         `json:"learning_rate,omitempty" yaml:"learning_rate" usual:"0.1"`
 	Optimiser    model.Optimiser `json:"optimiser" yaml:"optimiser"` // local optimiser
 	// learning rate schedule within a round
@@ -54,8 +55,8 @@ type LocalSettings struct {
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 	// train as if the node's classes were equally frequent, which helps under label skew
 	LogitAdjustment bool `json:"logit_adjustment,omitempty" yaml:"logit_adjustment"`
-	// negative sampling: number of items or classes that each step samples in addition to those in
-	// its batch; 0 uses all of them
+	// number of extra items or classes that each training step samples as negative examples,
+	// besides those in its batch; 0 uses all items or classes
 	Negatives int `json:"negatives,omitempty" yaml:"negatives"`
 }
 

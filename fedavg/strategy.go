@@ -38,7 +38,7 @@ type Needs struct {
 	Public  bool // the server needs the unlabelled inputs in Algorithm.Public
 	Memory  int  // number of model-sized vectors that a node keeps between rounds
 	State   int  // number of model-sized vectors that the server keeps between rounds
-	Shared  int  // number of leading State vectors that are sent to nodes with the model
+	Shared  int  // how many of the first vectors in Round.State are sent to nodes
 }
 
 // Local is the input and output of Strategy.Local for one node in one round.

@@ -70,8 +70,8 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(want.Constants)) {
 		a, b := g.Constants[name], want.Constants[name]
-		// For int8 weights and their scales, compare only the type and shape. The weights have just
-		// been quantised a second time, which may give different scales.
+		// For int8 weights and their scales, compare only the type and shape. Exporting the model
+		// again has requantised the weights, which may have changed the scales.
 		if a == nil || a.Type != b.Type || !slices.Equal(a.Shape, b.Shape) ||
 			!rounded(name) && !(slices.Equal(a.Ints, b.Ints) &&
 				slices.EqualFunc(a.Floats, b.Floats, almostEqual)) {
@@ -81,7 +81,8 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 	return sameOperators(g, want)
 }
 
-// optionsOf infers from the inputs of the ONNX graph g which options it was exported with.
+// optionsOf returns the options with which the ONNX graph g was exported. It infers them from the
+// graph's inputs.
 func (m Model) optionsOf(g *onnxfile.Graph) ONNXOptions {
 	floatForBoolean := func(c schemas.Column) bool {
 		return c.Kind == schemas.Boolean && slices.ContainsFunc(g.Inputs, func(in onnxfile.Value) bool {

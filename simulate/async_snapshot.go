@@ -16,7 +16,7 @@ type asyncState struct {
 	Started   uint64          `json:"begun"`
 	LastStart float64         `json:"lastly"`
 	Tasks     []asyncTaskJSON `json:"flights"`
-	Models    []int           `json:"models"` // versions of the models that tasks started from
+	Models    []int           `json:"models"` // versions of the running tasks' starting models
 
 	models [][]float32 // parameters of each model version listed in Models
 }

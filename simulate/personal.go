@@ -95,8 +95,8 @@ func (w *worker) evaluatePersonal(
 		return 0, 0, nil
 	}
 	w.loadExamples("train", node, t.parts[node])
-	// An external model uses the global parameters unchanged here, because its trainer process
-	// receives the node's personal tensors separately.
+	// Adapt the global parameters to this node. Skip this for an external model, because its
+	// trainer process receives the node's personal tensors separately.
 	params := e.global
 	if w.program == nil {
 		if params, err = w.client.Personal(ctx, fedavg.Work{

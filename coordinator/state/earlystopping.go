@@ -20,11 +20,12 @@ type Best struct {
 	Round      uint64 // training round that produced the model
 	Model      Digest
 	Evaluation Evaluation // the model's evaluation, with the histograms removed to save space
-	Worse      uint32     // number of consecutive later rounds without an improvement
+	Worse      uint32     // number of consecutive rounds that have failed to improve on this model
 
 	// The next two fields are set only for jobs with the min_gain early-stopping setting. `Rarest`
 	// is the number of evaluated examples in the less frequent class. `Since` is the last round
-	// before the job was continued or retrained; early stopping considers only later rounds.
+	// before the job was continued or retrained. Early stopping ignores that round and all earlier
+	// ones.
 	Rarest int64  `json:",omitempty"`
 	Since  uint64 `json:",omitempty"`
 
@@ -122,9 +123,9 @@ func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetE
 	}
 }
 
-// stopEarly makes a closing training round the job's last one if the models no longer improve or
-// too few nodes have budget left. It reduces the rounds in the specification, so that all other
-// code simply sees a job with fewer rounds.
+// stopEarly is called when round r closes. It makes r the job's last training round if the models
+// no longer improve, or if too few nodes have budget left. To do so, it lowers spec.Rounds, so
+// other code needs no special case for early stopping.
 func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 ||
 		r.Number >= spec.Rounds ||
@@ -141,9 +142,10 @@ func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
 
 // hasPlateaued reports whether the job's models have stopped improving.
 //
-// A run of a recurring job may continue training the served model. The run's learning curve then
-// has no earlier points to compare with, so copies of the served model's evaluation are put at its
-// start. This lets a run without any gain stop after spec.Patience rounds instead of twice as many.
+// A run of a recurring job may start from the served model. In that case, copies of the served
+// model's evaluation are prepended to the run's learning curve, as a baseline for the first rounds.
+// A run that brings no gain can then stop after spec.Patience rounds. Without the copies, it would
+// need twice as many rounds.
 func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	labelTask := j.task()
 	curve := j.curve(labelTask)
@@ -155,9 +157,9 @@ func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
 	return jobspec.StopRule(spec).Ends(labelTask, curve, j.Best.Worse)
 }
 
-// outOfRounds reports whether a job should stop early because too many nodes have used up their
-// rounds (the budget_rounds setting). It applies only to jobs that set min_gain. For such a job,
-// the configured number of rounds is only an upper limit, so stopping earlier is not a failure.
+// outOfRounds reports whether a job should stop early because too many nodes have reached their
+// limit on rounds (budget_rounds). It returns false unless the job sets min_gain. A job with
+// min_gain is allowed to finish in fewer rounds than configured, so stopping it is not a failure.
 func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
 	if spec.MinGainPpm == 0 || spec.BudgetRounds == 0 {
 		return false
@@ -198,12 +200,13 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
 	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
-		// The run trained on the same rows as before and reproduced the served model exactly. That
-		// model is therefore already among the run's candidates, and was not evaluated separately.
+		// The run trained on the same rows as the served model, and reproduced that model exactly.
+		// The served model is therefore one of the run's own candidates, and has no separate
+		// evaluation.
 		served = evaluations[i]
 	}
-	// The candidates list the variants of the last round's model first, and then those of the best
-	// round's model. Find where the second part starts.
+	// The list of candidates starts with the variants of the last round's model. The variants of
+	// the best round's model follow. Find the first of those.
 	at := slices.Index(ids, j.Best.Model)
 	labelTask := j.task()
 	switch {

@@ -81,7 +81,8 @@ func (j *Job) addFixedSet(before setsByNode, nodes []string) {
 	}
 }
 
-// Missing returns the sorted names of the members of fixed sets that are not present.
+// Missing returns the sorted names of the absent nodes in the job's fixed sets. The `present`
+// callback reports whether a node is available.
 func (j *Job) Missing(present func(node string) bool) []string {
 	return slices.Sorted(slices.Values(slices.DeleteFunc(slices.Concat(j.Fixed...), present)))
 }

@@ -45,12 +45,12 @@ func (c Comparison) MeanLosses() (reference, candidate float64) {
 // practice. With many rows, a statistically significant difference can be too small for any user to
 // notice.
 type MinEffect struct {
-	Relative float64 // as a fraction of the reference model's mean loss
+	Relative float64 // minimum increase, as a fraction of the reference model's mean loss
 	Absolute float64
 }
 
-// grossRatio is the ratio of the candidate's mean loss to the reference model's that counts as a
-// very large increase. At or above this ratio, Comparison.Worse runs a second test that is less
+// grossRatio defines a very large increase in loss. If the candidate's mean loss is at least
+// grossRatio times that of the reference model, Comparison.Worse runs a second test that is less
 // sensitive to outliers. For squared errors, a ratio of 4 means twice the RMSE.
 const grossRatio = 4
 

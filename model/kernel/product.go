@@ -45,9 +45,9 @@ type Epilogue struct {
 // NTScratch is the length of the scratch buffer that NT needs.
 const NTScratch = 2 * panel * panelDepth
 
-// These constants define the batch sizes for which the matrix product NN is reproducible. If the
-// batch size is a multiple of EvenRows and at most MaxEvenRows, a row always gets a bit-identical
-// result. Neither the row's position nor the batch size affects it.
+// These constants define the batch sizes for which the function NN gives reproducible results. The
+// batch size must be a multiple of EvenRows, and at most MaxEvenRows. A row's result is then
+// bit-identical, whatever the batch size and the row's position in the batch.
 const (
 	EvenRows    = 12
 	MaxEvenRows = 48
@@ -204,8 +204,8 @@ type tileNT func(dst *float32, dstStride int, a *float32, aStride int, b *float3
 	count int)
 
 // productByDots computes dst = a·bᵀ with dot products, without transposing either matrix. It is the
-// fastest method if matrix a has very few rows, because the rows of aᵀ would then be too short to
-// fill a SIMD vector.
+// fastest method if matrix `a` has very few rows. Transposing such a matrix would give rows that
+// are too short to fill a SIMD vector.
 func productByDots(dst, a, b Matrix, m, n, k int, add bool) {
 	for i := 0; i < m && !add; i++ {
 		clear(dst.Data[i*dst.Stride:][:n])

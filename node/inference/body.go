@@ -22,8 +22,9 @@ var bodyPool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 const maxPooledBody = 1 << 20 // enough for 4,096 rows of about 30 columns as binary tensors
 
 // readBody reads a request's body and passes it to the callback, which must not retain it. The
-// Content-Type header is ignored, because clients often omit it or send a meaningless value.
-// Ignoring it does not let web pages in, because the server checks their origin separately.
+// Content-Type header is ignored, because clients often omit it or send a meaningless value. This
+// does not allow cross-site requests from browsers, because the server checks a request's origin
+// separately.
 func (s *Server) readBody(
 	w http.ResponseWriter, r *http.Request, use func(body []byte) error,
 ) error {

@@ -28,9 +28,9 @@ func (r *RoundSteps) visit(v visitor) {
 }
 
 // setSteps checks a record of a round's quantisation step sizes. The record must come before the
-// round's first update. The sizes must be within the allowed range, and close to those of the
-// previous round. A masked job is exempt from the comparison, because its previous round may have
-// recorded no sizes.
+// round's first update, and the sizes must be within the allowed range. They must also be close to
+// the previous round's sizes. That last rule does not apply to a masked job, because its previous
+// round may have recorded no sizes.
 func (h *history) setSteps(r *RoundSteps) error {
 	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {

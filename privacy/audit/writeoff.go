@@ -10,11 +10,11 @@ import (
 
 // checkNamed checks the list of nodes in a WrittenOff record. That record is written after a
 // restore from a backup, and charges privacy budget for rounds that may have been lost. From
-// protocol version 4 on, it must list every node that the job may invite.
+// protocol version 4 on, the record must list every node that the job may invite.
 //
-// If the job selects nodes by label, this cannot be fully checked, because the audit log does not
-// contain node labels. The record may then omit a node that the job has never charged. checkNamed
-// remembers the omitted nodes, and checkExempt rejects later rounds that invite them.
+// The audit log does not contain node labels, so the list cannot be fully checked for a job that
+// selects nodes by label. For such a job, the record may omit nodes that the job has never charged.
+// checkNamed remembers the omitted nodes, and checkExempt rejects later rounds that invite them.
 func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	if !protocol.NamedWriteOffs.In(h.protocol) {
 		return nil
@@ -38,10 +38,11 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 	return nil
 }
 
-// wasInvited reports whether a node is known to match a private job's label selector. A node is
-// known to match if the job has already charged privacy budget to it. There are two exceptions. A
-// node that has re-enrolled may have new labels. A node that took over another node's rows may only
-// have inherited the charges.
+// wasInvited reports whether a node is known to match a private job's label selector. This is the
+// case if the job has already charged privacy budget to the node, with two exceptions:
+//
+//   - The node has re-enrolled, so its labels may have changed.
+//   - The node took over another node's rows, so it may have inherited the charges.
 func (h *history) wasInvited(job, node string) bool {
 	_, paid := h.ledger.Accounts[job].Paid[node]
 	return paid && !h.enrolledAgain[node] &&

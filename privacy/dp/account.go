@@ -27,9 +27,10 @@ type Charge struct {
 	Times Counts `json:"times"`
 }
 
-// Begin returns the account prepared for a job. Call it before Affords and Pay. The argument is the
-// job's maximum privacy cost per row over the job's lifetime. For the account's first job, Begin
-// stores that cost in Account.First. For later jobs, it returns the account unchanged.
+// Begin returns a copy of the account that is ready for a job. Call it before the Affords and Pay
+// methods. The argument is the maximum privacy cost that the job can charge to a row over its
+// lifetime. If this is the account's first job, Begin stores that cost in Account.First. Otherwise
+// it changes nothing.
 func (a Account) Begin(whole Price) Account {
 	if a.First == (Price{}) {
 		a.First = whole
@@ -57,8 +58,8 @@ func (a Account) Clone() Account {
 	return a
 }
 
-// Debit is like Pay but modifies the account in place. Copies that were not made with Clone become
-// invalid.
+// Debit is like Account.Pay but modifies the account in place. This invalidates any shallow copies
+// of the account. Use Account.Clone to make an independent copy.
 func (a *Account) Debit(w Window, p *Price, n int64) {
 	switch {
 	case w.All():
@@ -89,8 +90,8 @@ func (a Account) Add(b Account) Account {
 	return a.merge(b, func(m, n int64) int64 { return m + n })
 }
 
-// Max returns an account whose spending is at least that of both a and b. If one is an earlier
-// snapshot of the other, the result equals the later snapshot.
+// Max merges two accounts by taking the larger of each recorded cost or count. If one account is an
+// earlier snapshot of the other, the result equals the later one.
 func (a Account) Max(b Account) Account {
 	// Replace negative costs, which are invalid, with Infinite. Price.Add does this as a side
 	// effect, so add a zero Price.
@@ -146,8 +147,8 @@ func (c *Charge) cost(order int, n int64) int64 {
 	return times(c.Price[order], n)
 }
 
-// changeDays returns the first day of a window, followed by the days whose spending differs from
-// that of the previous day, in ascending order.
+// changeDays returns the days in the window w on which the privacy spending differs from that of
+// the previous day. It always includes the window's first day. The result is in ascending order.
 func (a *Account) changeDays(w Window) []Day {
 	from, _ := w.bounds()
 	days := []Day{from}
@@ -177,9 +178,9 @@ func (f Filter) Admits(a *Account, w Window, p *Price) bool {
 		sum := add(add(a.Base[i], p[i]), daily)
 		return bounded(sum) && sum <= f.limit[i]
 	}
-	// Start with a quick upper bound on any day's spending: for each price, take the day with the
-	// most charges, and add up these costs. Check the days one by one only if this bound exceeds
-	// the limit.
+	// First compute a quick upper bound on any day's spending. The bound assumes that one day has
+	// the highest number of charges for every price. The individual days are checked only if this
+	// bound exceeds the limit.
 	var peaks int64
 	for j := range a.Daily {
 		peaks = add(peaks, a.Daily[j].cost(i, a.Daily[j].Times.Most(w)))

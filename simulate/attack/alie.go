@@ -38,9 +38,9 @@ func (a ALIE) Forge(r *Round) {
 // maxZ returns the attack's shift in standard deviations (z_max in the paper), for n updates of
 // which m are Byzantine. It returns 0 if the Byzantine nodes are already a majority.
 //
-// To form a majority, the Byzantine nodes need s = ⌊n/2+1⌋-m honest updates to lie beyond their
-// own. Assuming that honest updates are normally distributed, this gives φ(z_max) = (n-m-s)/(n-m),
-// where φ is the normal distribution function.
+// To form a majority, the Byzantine nodes need s = ⌊n/2+1⌋-m honest updates to lie further from the
+// mean than the forged update. If honest updates are normally distributed, this gives φ(z_max) =
+// (n-m-s)/(n-m), where φ is the normal distribution function.
 func maxZ(n, m int) float64 {
 	honest := float64(n - m)
 	share := (honest - float64(n/2+1-m)) / honest

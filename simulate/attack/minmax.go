@@ -31,9 +31,9 @@ func (MinMax) Forge(r *Round) {
 	}
 	far := math.Inf(1)
 	widest := maxSquaredDistance(r.Honest)
-	// For each honest update v, find the shift γ that puts the forged update at the largest allowed
-	// distance from v. That γ solves the equation `|mean + γ·against − v|² = widest`. Keep the
-	// smallest γ.
+	// The forged update is the mean plus γ times the vector `against`. Its squared distance from
+	// any honest update v must not exceed `widest`. Solve for the γ that reaches this limit for
+	// each v, and keep the smallest solution.
 	for _, v := range r.Honest {
 		var aa, ad, dd float64
 		for k, m := range mean {

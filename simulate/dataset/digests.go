@@ -14,10 +14,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Data files are hashed before they are read. If a file changes in between, the stored digest is
-// out of date, and the next comparison correctly reports a change. If the file were hashed
-// afterwards, results from the old content would be stored with the new digest and wrongly accepted
-// as current.
+// Data files are hashed before their rows are read. If a file changes between the two steps, the
+// results are stored with an outdated digest, and are later correctly treated as stale. In the
+// opposite order, results from the old content would be stored with the new digest, and would
+// wrongly appear current.
 
 // publishedDigests returns the digests of the files of a published data set, such as MNIST. It
 // returns nil for any other kind of data, and if the data is read from a pipe.

@@ -36,8 +36,8 @@ func loadPurchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	return d, err
 }
 
-// perWindow expands one value per customer into one value per training example, by repeating each
-// customer's value.
+// perWindow converts a list with one value per customer to a list with one value per training
+// example. Each example gets the value of its customer.
 func perWindow(h *datasets.Histories, values []int32) (all []int32) {
 	for u, items := range h.Train {
 		all = append(all, slices.Repeat(values[u:u+1], len(items)-1)...)

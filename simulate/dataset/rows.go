@@ -74,8 +74,8 @@ type rowsWithOwners struct {
 	// file. If `test` is nil, the test split is taken from the main file's rows.
 	all, test []schemas.Row
 	natural   string // name of the owner column; empty if rows have no owners
-	// owners holds an owner number for each row of the main data file. If the owners of the
-	// separate test rows are known, their numbers follow.
+	// `owners` holds the index of each row's owner. The rows of the main data file come first. The
+	// rows of the separate test file follow, if their owners are known.
 	owners   []int32
 	validate bool     // true if models are tested on the validation split instead of the test split
 	names    []string // owner names, by index; nil if unknown

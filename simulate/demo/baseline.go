@@ -19,9 +19,9 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// Baseline trains the job's model on rows without a federation. It computes statistics from these
-// rows only, and makes one pass for each of the job's rounds, so it visits each row as often as the
-// federation does.
+// Baseline trains the job's model directly on the given rows, without a federation. It computes
+// column statistics from these rows only. It makes one pass over the rows for each of the job's
+// rounds, so that it visits each row as often as federated training does.
 func Baseline(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row,
 	name string,
@@ -69,9 +69,9 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	return m, nil
 }
 
-// Compared holds a model's metrics on the rows of all nodes. The Held field has the metrics on the
-// test rows, for the report's final table. The Validation field has the metrics on the validation
-// rows, which are comparable with those of each round.
+// Compared holds a model's metrics on the rows of all nodes. The `Held` field has the test metrics,
+// which appear in the report's final table. The `Validation` field has the validation metrics,
+// which can be compared with the metrics of each training round.
 type Compared struct {
 	Held       Score
 	Validation Validated
@@ -93,9 +93,9 @@ func (d *Description) baselines(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Training, err error) {
 	all := poolRows(parts)
-	// By default, this variable stays nil and each model computes its own column statistics. The
-	// exception is a demo that evaluates each local model only on its own node's rows. All models
-	// then share the same statistics, so that their results can be combined.
+	// By default, each model computes its own column statistics, and `statistics` stays nil. Some
+	// demos, however, evaluate each local model only on its own node's rows. In those demos, all
+	// models share the same statistics, so that their results can be combined.
 	var statistics *schemas.Statistics
 	if d.localTestOnly {
 		if statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, all.Train)); err != nil {

@@ -45,8 +45,8 @@ func (f *Federation) nodeNames() (names []string) {
 	return names
 }
 
-// startNodes calls the callback to set up each node, for at most four nodes at a time. If all calls
-// succeed, it starts the nodes.
+// startNodes sets up each node by calling the `begin` callback. At most four calls run
+// concurrently. If all calls succeed, it starts the nodes.
 func (f *Federation) startNodes(begin func(i int, e *runningNode) error) error {
 	f.names = f.nodeNames()
 	var g errgroup.Group

@@ -171,8 +171,8 @@ const RejoinHint = "remove it from the cluster and join again with an empty dire
 	"cluster remove NAME, then choir coordinator --join TOKEN)"
 
 // checkComplete checks that the log has no gaps after the given snapshot index. Gaps before that
-// index are normal, because Raft keeps its old entries when it installs a snapshot from another
-// replica.
+// index are normal. They arise when Raft installs a snapshot from another replica, and keeps the
+// old log entries.
 func (s *LogStore) checkComplete(snapshot uint64) error {
 	return s.DB.View(func(tx *bbolt.Tx) error {
 		c, want := tx.Bucket(LogBucket).Cursor(), snapshot+1

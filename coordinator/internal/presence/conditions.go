@@ -22,17 +22,17 @@ import (
 // missing condition on demand from the coordinator that the node polled last.
 
 const (
-	// A response to another coordinator's request for health reports ends once it reaches this
-	// size.
+	// conditionPageBytes limits the size of a response that carries health reports to another
+	// coordinator. No more reports are added once this size is reached.
 	conditionPageBytes = 1 << 20
-	// This is the maximum number of nodes whose health reports one request may ask for.
+	// conditionPageNodes is the maximum number of health reports that one request may ask for.
 	conditionPageNodes = 2048
 	// firstConditionTimeout is how long a node has to send a health report after it reconnects. If
 	// the node is still polling without a report after that time, its stored report is cleared.
 	firstConditionTimeout = 4 * MaxPoll
 	// maxUnconfirmedAge is how long an active node may go without sending or confirming its health
-	// report. After that, the stored report is ignored. This happens when the node has switched to
-	// a coordinator that runs an older version of choir.
+	// report. After that, the stored report is ignored. A node stops confirming its report if it
+	// switches to a coordinator that runs an older version of choir.
 	maxUnconfirmedAge = time.Hour
 )
 
@@ -79,10 +79,10 @@ func (c Condition) Decode() *choirv1.Condition {
 // digest, its age and the coordinator that stores it.
 type conditionRef struct {
 	digest uint64
-	// ago is the time since the node last sent or confirmed the report in a poll. It is 0 if the
-	// node never has.
+	// `ago` is the time since the node last sent or confirmed its health report in a poll. It is 0
+	// if the node has done neither.
 	ago time.Duration
-	// at is the name of the coordinator that stores the report, or empty for this coordinator.
+	// `at` names the coordinator that stores the report. It is empty if this coordinator stores it.
 	at string
 }
 
@@ -174,7 +174,8 @@ func (p *Tracker) Conditions(
 }
 
 // cachedConditions returns this coordinator's latest copy of each node's health report. The second
-// result maps the names of other coordinators to the nodes for which they have a newer report.
+// result says which copies are outdated or missing. It maps the name of another coordinator to the
+// nodes whose reports should be fetched from it.
 func (p *Tracker) cachedConditions(
 	s *state.State, fleet Statuses,
 ) (all map[string]Condition, lacking map[string][]string) {

@@ -70,8 +70,8 @@ func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
 
 // cohortView is the coordinators' combined view of the nodes in an open attempt.
 type cohortView struct {
-	// declined lists the nodes that have reported to other coordinators that they decline the
-	// attempt.
+	// `declined` lists the nodes that have declined the attempt, according to the other
+	// coordinators.
 	declined []string
 	nodes    Statuses
 }
@@ -112,8 +112,8 @@ func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.Presenc
 	within := time.Duration(req.SeenMs) * time.Millisecond
 	for name, one := range p.Recent(p.cfg.Now(), within, req.Job) {
 		if req.Declined != nil && one.Restored {
-			// The node has not called since this coordinator restarted. Its status comes from disk,
-			// and shows nothing about the attempt in question.
+			// The node has not made contact since this coordinator restarted. Its status was loaded
+			// from disk, and says nothing about the attempt that the request asks about.
 			continue
 		}
 		reported := &choirv1.Sighting{

@@ -109,8 +109,9 @@ func (rs *Rounds) matchLegacyFiles(
 	s := rs.Replica.State()
 	older, recall := legacyFiles(s), s.RecallOfWeights(weights)
 	if !protocol.WeightDigests.In(s.Speaks()) {
-		// At this protocol version, weights digests cannot be recorded. The only remaining purpose
-		// of matching is to detect a copy of a recalled model, so keep only the recalled files.
+		// The cluster's protocol version is too old to record weights digests. Matching the files
+		// can then only serve to detect a copy of a recalled model, so keep only the recalled
+		// files.
 		maps.DeleteFunc(older, func(id state.Digest, _ legacyFile) bool { return s.RecallOf(id) == nil })
 	}
 	var found []*choirv1.FileWeights
@@ -205,10 +206,10 @@ type modelMetadata struct {
 	job          string // name of the job; set only for the models of external trainers
 }
 
-// matchingFiles returns the digests of the model files in `older` that have the same weights as
-// model m. The files may have been deleted, so it compares digests rather than contents. It encodes
-// m with each plausible combination of metadata and variant name, and looks up the digest of each
-// encoding.
+// matchingFiles finds the model files in the map `older` that have the same weights as model m, and
+// returns their digests. The files cannot be compared directly, because they may have been deleted.
+// Instead, m is encoded with each plausible combination of metadata and variant name. A file
+// matches if it has the same digest as one of these encodings.
 func matchingFiles(
 	s *state.State, m model.Model, older map[state.Digest]legacyFile,
 ) (ids []state.Digest) {
@@ -233,9 +234,9 @@ func matchingFiles(
 	return ids
 }
 
-// candidateMetadata guesses what metadata the given model files contained. It derives each guess
-// from the settings of the job that produced a file. If that job has been deleted, it makes two
-// guesses: one with the settings of model m, and one with empty settings.
+// candidateMetadata guesses what metadata the given model files contained. Each guess comes from
+// the settings of the job that produced the file. If that job has been deleted, there are two
+// guesses instead: the settings of model m, and empty settings.
 func candidateMetadata(
 	s *state.State, m *model.Model, older map[state.Digest]legacyFile,
 ) map[modelMetadata]bool {

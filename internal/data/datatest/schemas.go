@@ -117,9 +117,9 @@ var readShoppers = sync.OnceValue(func() (read struct {
 	return read
 })
 
-// ReadColumn builds a CSV file in which a column named x holds the given values, quoted, one per
-// row. It reads the file and returns the last row. The caller supplies the JSON definition of x for
-// the schema.
+// ReadColumn builds a CSV file from the given values, reads it, and returns the last row. The file
+// has one row per value, in a column named x. The `column` argument is the JSON definition of that
+// column in the schema.
 func ReadColumn(
 	t *testing.T, column string, how readers.CSV, values ...string,
 ) (schemas.Row, error) {

@@ -69,9 +69,9 @@ func (d *drafter) mayBeKey(p *profile, s *schemas.Schema) bool {
 	return with.Validate() == nil
 }
 
-// identifying returns the names of the columns if their combined values are unique in each row. It
-// returns nil if it finds two rows with the same values. For several columns, or for a column with
-// very many values, it checks only a sample of the rows.
+// identifying checks whether the given columns together identify each row. If so, it returns their
+// names. If two rows have the same values in these columns, it returns nil. It checks only a sample
+// of the rows, unless there is a single column and all its distinct values were counted.
 func identifying(columns []*profile) (names []string) {
 	if len(columns) == 1 && !columns[0].unique {
 		return nil

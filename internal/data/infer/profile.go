@@ -23,7 +23,7 @@ type profile struct {
 	zone         string // the time zone that the file declares for this column
 	offsets      offsets
 	probe        *parse.Probe
-	unit         string // in a profile of several files, the unit (such as €) of the first file
+	unit         string // unit (such as €) in the first file, if the profile combines several files
 	sampler      *sampler
 	sample       []string // the value in each sampled row; empty if missing
 	numberCounts parse.NumberCounts
@@ -84,9 +84,9 @@ type profile struct {
 	// current row.
 	recorded *valueLog
 	row      *int
-	// These fields are set only in a profile that combines several files. personalIn is the
-	// column's profile in a file in which it holds personal data, if there is such a file.
-	// `serials` is true if the values are unique within each file.
+	// These fields are set only in a profile that combines several files. If the column holds
+	// personal data in one of the files, personalIn is its profile in that file. `serials` is true
+	// if the values are unique within each file.
 	personalIn *profile
 	serials    bool
 }
@@ -159,8 +159,8 @@ func (p *profile) observe(text string) error {
 	return nil
 }
 
-// countNonNumber counts text if it is not a number. It is called only once the column has failed to
-// parse as numeric.
+// countNonNumber increments p.nonNumbers if the value is not a number. It is called only for
+// columns that have already failed to parse as numeric.
 func (p *profile) countNonNumber(text string) {
 	if hasLeadingZero(text) {
 		p.nonNumbers = maxNonNumbers

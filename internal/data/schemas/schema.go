@@ -43,8 +43,8 @@ const (
 	// Text is free text. It is stored as hashed n-grams: at most Column.Length ids from 1 to
 	// Column.Buckets. If the column sets `Keep` or `Encoder`, the original text is stored instead.
 	Text Kind = "text"
-	// Sequence is a list of up to Length ids of earlier events, from 1 to Max, with the newest
-	// last.
+	// Sequence is a list of the ids of earlier events, with the newest last. It holds at most
+	// Column.Length ids, each from 1 to Column.Max.
 	Sequence Kind = "sequence"
 	// Time is the time of the row, as a number or in RFC 3339 format. It orders sequences and is
 	// not a feature.
@@ -85,10 +85,10 @@ type Column struct {
 	LongTail bool `json:"longTail,omitempty"`
 	// Required makes a missing value an error.
 	Required bool `json:"required,omitempty"`
-	Length   int  `json:"length,omitempty"` // most ids per text or sequence, 1 to 4096
+	Length   int  `json:"length,omitempty"` // maximum ids per text or sequence, 1 to 4096
 	// Buckets is the number of hash buckets for the n-grams of a text column, from 2 to 2^24-1.
 	Buckets int `json:"buckets,omitempty"`
-	Words   int `json:"words,omitempty"` // most words per n-gram, 1 to 3; 0 disables word n-grams
+	Words   int `json:"words,omitempty"` // maximum words per n-gram, 1 to 3; 0 disables word n-grams
 	// Characters is the length of the longest character n-gram of a text column, from 3 to 6. 0
 	// disables character n-grams.
 	Characters int    `json:"characters,omitempty"`
@@ -139,8 +139,8 @@ type Schema struct {
 	// Unit is the unit of privacy: what one row describes, such as "session".
 	Unit   string   `json:"unit"`
 	Ignore []string `json:"ignore,omitempty"` // file columns that are not read
-	// Image is the height, width and optionally the number of channels if rows are images.
-	// Otherwise it is nil.
+	// Image is nil unless the rows are images. It holds their height, their width and, optionally,
+	// their number of channels.
 	Image []int `json:"image,omitempty"`
 	// Grow lets a table add categories and widen ranges as it receives rows.
 	Grow bool `json:"grow,omitempty"`
@@ -180,8 +180,8 @@ func (s *Schema) Validate() error {
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		// A column of kind Key may also be listed in s.Ignore. Schema.WithoutKeys adds such columns
-		// to that list in a job's schema.
+		// A column must not be listed in s.Ignore, unless it has the kind `Key`. Schema.WithoutKeys
+		// adds columns of that kind to s.Ignore in a job's schema.
 		if ignored[c.Name] && c.Kind != Key {
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
 				setting.Errorf("name", " %q is also listed under ignore; remove it from that list", c.Name)))
@@ -517,9 +517,10 @@ func (s *Schema) checkPlain(check func(label *Column) error) error {
 	return nil
 }
 
-// Features returns the length of the feature vector. With standard inputs, there is one feature per
-// numeric, boolean or id column, one per category, and one per id of a text or sequence. The label
-// and the time column have no features. See WithInputs for other inputs.
+// Features returns the length of the feature vector. With the standard input encoding, a numeric,
+// boolean or id column produces one feature. A category column produces one per category, and a
+// text or sequence produces one per id. The label and the time column produce none. See
+// Schema.WithInputs for other encodings.
 func (s *Schema) Features() int {
 	n := 0
 	for i := range s.Columns {
@@ -541,11 +542,11 @@ func (s *Schema) FeatureColumns() []Column {
 	return of
 }
 
-// Feature reports whether the column can be a model input. It is false for time and owner columns
-// and for kind Key. It does not check whether the column is the label.
+// Feature reports whether the column can be a model input. Time columns, owner columns and columns
+// of the kind `Key` cannot. It does not check whether the column is the label.
 func (c *Column) Feature() bool { return c.Kind != Time && !c.isIdentifier() }
 
-// width returns the number of features that the column has with standard inputs.
+// width returns the number of features that the column produces with the standard input encoding.
 func (c *Column) width() int {
 	switch {
 	case !c.Feature():
@@ -649,7 +650,7 @@ var ErrNotBoolean = errors.New("neither true nor false")
 // parseBoolean parses the words for true and false that programs and spreadsheets write in several
 // languages.
 func parseBoolean(text string) (float64, error) {
-	switch text { // fast path for spreadsheets and Python, since strings.ToLower allocates
+	switch text { // fast path for common spellings; strings.ToLower would allocate
 	case "TRUE", "True":
 		return 1, nil
 	case "FALSE", "False":

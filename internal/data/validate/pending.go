@@ -5,7 +5,8 @@ import "math"
 // Pending counts the stored values that a validation warning has flagged, so that the warning can
 // be cleared once they are corrected. It holds only counts, not the values themselves.
 type Pending struct {
-	// Rows is the count of flagged numbers. It is 0 if the warning is not about numbers.
+	// Rows is the number of values that the warning flagged. It is 0 if the warning is not about
+	// numeric values.
 	Rows int `json:"rows"`
 	// true if the flagged values are too small or missing; false if too large
 	Small  bool `json:"small,omitempty"`
@@ -21,9 +22,9 @@ func (p Pending) Corrects(before, after float64) bool {
 	if p.Small {
 		before, after = after, before
 	}
-	// The comparison is negated so that it is also true for NaN (a missing value). Two more changes
-	// therefore count as corrections: clearing a value that was too large, and filling in a value
-	// that was missing.
+	// The comparison is negated so that the result is also true for NaN (a missing value). Clearing
+	// a value that was too large therefore counts as a correction. So does filling in a missing
+	// value.
 	return p.Rows > 0 && before > 0 && !(factor*after > before)
 }
 

@@ -118,9 +118,9 @@ func (m *Masked) NewSum() Sum { return &maskedSum{adder: m} }
 // SumBytes implements Adder.
 func (m *Masked) SumBytes() int { return int(m.limit + m.setSums) }
 
-// Unmask removes the masks from s, which is the sum of a group's accepted updates. The remaining
-// arguments, the faults and the errors are as in secagg.View.Unmask. In addition, it returns
-// secagg.ErrBadSum if valid updates could not have produced the sum.
+// Unmask removes the masks from s, which is the sum of a group's accepted updates. See
+// secagg.View.Unmask for the other arguments, the returned faults and the errors. Unmask also
+// returns secagg.ErrBadSum if valid updates could not have produced the sum.
 func (m *Masked) Unmask(
 	ctx context.Context, group int, s Sum, shares, answers secagg.Messages,
 ) (*fedavg.Sum, []secagg.Fault, error) {
@@ -152,8 +152,8 @@ type maskedSum struct {
 	adder *Masked
 	group int // index of the updates' group; valid only if the sum is not empty
 	sum   secagg.Sum
-	// sets holds one sum of masked evaluations for each fixed set in the group. Use setSum to
-	// access it, because it grows on demand.
+	// `sets` holds one sum of masked evaluations for each fixed set in the group. Access it through
+	// setSum, which extends the slice as needed.
 	sets []*secagg.Sum
 }
 

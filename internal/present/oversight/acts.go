@@ -13,8 +13,8 @@ import (
 type Act struct {
 	Record int `json:"record"`
 	// Day is the UTC date of the action, such as 2026-03-31. Records from before protocol version 3
-	// have no date. For those, Day is the most recent earlier date in the log, so the action may
-	// have happened later.
+	// have no date. For such a record, Day is the last date that appears before it in the log, and
+	// the true date may be later.
 	Day  string `json:"day,omitempty"`
 	Time string `json:"time,omitempty"` // RFC 3339, to the second; absent before protocol version 3
 	// By is the person who acted, such as "operator ada". It is often empty for actions that were
@@ -66,8 +66,8 @@ func Acts(records []audit.Record) []Act {
 	return acts
 }
 
-// addChanges adds the changes that a job update made to the Act. It does nothing if the record is
-// not a job update, or if the job's earlier terms are unknown.
+// addChanges records in the Act which job terms a job update changed. It does nothing if the record
+// is not a job update, or if the job's earlier terms are unknown.
 func (a *Act) addChanges(record audit.Record, jobs Jobs) {
 	r, ok := record.(*audit.JobUpdated)
 	if !ok || jobs[r.Terms.Job] == nil {

@@ -29,8 +29,9 @@ const Day = 24 * time.Hour
 type Config struct {
 	Job      *choirv1.SubmitJobRequest // the job to replay; prepare its description with AdaptJob
 	Encoders map[string][]byte         // files of the job's encoders, by digest
-	// Feedback selects how nodes receive rows after predicting them. If it is true, the labels are
-	// sent as feedback on the predictions. Otherwise the rows are imported.
+	// Feedback selects how a period's rows reach the nodes after the nodes have made predictions
+	// for them. If it is true, the labels are sent as feedback on the predictions. Otherwise the
+	// rows are imported.
 	Feedback     bool
 	Coordinators int           // number of coordinators; 0 means 1
 	Log          *slog.Logger  // logger for nodes and coordinators; may be nil

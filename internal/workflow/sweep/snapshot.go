@@ -33,9 +33,8 @@ func (d *runDir) describeResume(start *simulate.Snapshot, rounds int) string {
 	return "no snapshot was saved yet; restarting from the beginning"
 }
 
-// readSnapshot reads the snapshot, or returns nil if there is none. An experiment with `fidelity:
-// system` also needs the files of its coordinators and nodes. If those are missing, readSnapshot
-// returns nil.
+// readSnapshot reads the snapshot, or returns nil if there is none. It also returns nil if the
+// experiment runs real coordinators and nodes (system fidelity) and their files are missing.
 func (d *runDir) readSnapshot() (*simulate.Snapshot, error) {
 	if d.system && !simulate.Founded(d.file(FederationDir)) {
 		return nil, nil

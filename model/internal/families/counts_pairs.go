@@ -148,7 +148,7 @@ func setCounts[T int32 | int64](p pairTally, params []float32, table []T) {
 		row = row[:0]
 		sum := int64(countSmoothing)
 		for b := 1; b < p.items; b++ {
-			// Items that preceded item a count half as much as items that followed it.
+			// An occurrence of item b just after item a has twice the weight of one just before it.
 			if both := 2*count(a, b) + count(b, a); both > 0 && (a != b || p.repeats) {
 				row, sum = append(row, neighbour{b, both}), sum+both
 			}

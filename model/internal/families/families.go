@@ -46,9 +46,9 @@ var familyDefs = []familyDef{
 	{ExternalKind, "units dim", externalPart, compileExternal},
 }
 
-// AddForTest registers a family for a test. Call it before any architecture is compiled. A test
-// inside this package could edit familyDefs directly, but Go would then recompile most of choir for
-// that test.
+// AddForTest lets a test in another package register a model family. Call it before any
+// architecture is compiled. Such a test is kept outside this package, because Go would otherwise
+// recompile most of choir for it.
 func AddForTest(kind string, part capability.Part, compile func(nn.Spec) (*Compiled, error)) {
 	familyDefs = append(familyDefs, familyDef{kind: kind, part: part, compile: compile})
 }
@@ -100,8 +100,8 @@ type Compiled struct {
 	// Net is the neural network that is trained with gradients. It is nil if the model has no
 	// network, or if an external trainer runs the model.
 	Net *nn.Network
-	// runBy is set for a model that only another program can run. It is the error that choir
-	// returns for operations that it cannot perform on such a model.
+	// runBy is non-nil if only another program can run the model. Operations that choir cannot
+	// perform on such a model return this error.
 	runBy error
 
 	// Compile sets the fields below.

@@ -36,7 +36,7 @@ func gramOf(l layer, n int) gram {
 func (g gram) isCheaper() bool {
 	const (
 		maxRows = 32
-		call    = 128 // fixed cost of calling the dot product function twice
+		call    = 128 // overhead of the two dot product calls for each pair of rows
 	)
 	return g.rows == 1 || g.rows > 1 && g.rows <= maxRows &&
 		g.rows*g.rows*(g.inputs+g.outputs+call) <= 4*g.inputs*g.outputs
@@ -82,9 +82,9 @@ func (c *conv) appendWindows(to []float32, p *pass, group int) []float32 {
 // imprecise, which happens if the rows' gradients largely cancel each other or if a row of d is
 // extremely small.
 func (g gram) norm(a []float32, d kernel.Matrix) (squares float64, ok bool) {
-	// cancellation limits how much the rows' gradients may cancel each other out. It is the maximum
-	// value of (sum of norms / norm of sum)². For comparison, n orthogonal gradients give at most
-	// n.
+	// `cancellation` limits how much the rows' gradients may cancel each other out. It is the
+	// maximum allowed value of (sum of norms / norm of sum)². For n orthogonal gradients, that
+	// value is at most n.
 	const cancellation = 64
 	lengths := 0.0 // sum of the rows' gradient norms
 	for i := range g.rows {

@@ -153,8 +153,9 @@ func (m maxPool) backward(p *pass) {
 	}
 }
 
-// route adds each window's output gradient to the position of its maximum in dst, which has the
-// shape of the padded image.
+// route performs the backward pass of max pooling for one image. For each window, it adds the
+// output gradient to dst at the position of the window's maximum. dst has the shape of the padded
+// image.
 func (m maxPool) route(p *pass, image int, dst []float32) {
 	row, add, x := m.row(), p.accumulate[0] || m.stride < m.kernel, m.padded(p, image)
 	m.eachRow(image, func(out, in int) {

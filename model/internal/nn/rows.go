@@ -26,8 +26,9 @@ type lookup interface {
 	// markRows finds the embedding rows that the given examples read, and adds their indices to the
 	// given set.
 	markRows(in []float32, rows *rowSet)
-	// reads calls `each` for every input column that the layer reads. It passes the column's index
-	// along the last axis, and the number of rows in the column's embedding table.
+	// reads invokes the callback once for each input column that the layer uses. The callback
+	// receives the column's index along the last axis, and the number of rows in the column's
+	// embedding table.
 	reads(each func(column, rows int))
 }
 

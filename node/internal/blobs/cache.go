@@ -119,9 +119,9 @@ func (c *Cache) Find(id []byte) (body []byte, in partial.Dir) {
 	return nil, partial.Dir{}
 }
 
-// recordBase records the id of the model that a task trains from, so that the next model can be
-// downloaded as a diff. It also records the size in bytes of the model's frozen tensors. Training
-// does not change those tensors, which form the end of the model file.
+// recordBase records the id of a task's starting model, so that the next model can be downloaded as
+// a diff. It also records the size in bytes of the model's frozen (untrained) tensors, which are at
+// the end of the model file.
 func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	frozen := 0
 	if job != nil {

@@ -20,10 +20,10 @@ import (
 // typicalBounds is the range of magnitudes that a node considers typical for a column.
 type typicalBounds struct {
 	validate.TypicalRange
-	// Floor and Ceiling limit how far new statistics can narrow the range: Max stays above Floor,
-	// and Min stays below Ceiling. Both limits are derived from this node's own values, so that
-	// values that were once typical never trigger a warning later. Both are 0 until the node has
-	// contributed enough rows to the statistics.
+	// Floor and Ceiling limit how far new statistics can narrow the range. The range's upper bound
+	// (Max) stays above Floor, and its lower bound (Min) stays below Ceiling. Both limits are
+	// derived from this node's own values, so that a value that was once typical never triggers a
+	// warning. Both are 0 until the node has contributed enough rows to the statistics.
 	Floor, Ceiling float64 `json:",omitempty"`
 }
 
@@ -54,7 +54,8 @@ func updateBounds(
 			u = typicalBounds{TypicalRange: now[c.Name]}
 		}
 		if mine > 0 {
-			const room = 4 // The node's values may be this many times larger or smaller than their mean.
+			// Allow the node's values to be this many times larger or smaller than their mean.
+			const room = 4
 			u.Floor = max(u.Floor, min(mine/room, cmp.Or(u.Max, math.Inf(1))))
 			u.Ceiling = min(cmp.Or(u.Ceiling, math.Inf(1)), max(mine*room, u.Min))
 		}
@@ -79,8 +80,8 @@ func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
 	}
 }
 
-// magnitude returns the power of two nearest to the mean magnitude. It returns 0 if there are so
-// few values that the result could reveal individual rows.
+// magnitude returns the typical size of a column's values, rounded to a power of two. It returns 0
+// if there are so few values that the result could reveal individual rows.
 func (m moments) magnitude(c *schemas.Column) float64 {
 	if m.n < minValues/2 {
 		return 0

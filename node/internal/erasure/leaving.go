@@ -73,8 +73,9 @@ func CheckNotLeft(dir string) error {
 		"enrol it with a new token under another name", n.Node)
 }
 
-// AllowNewNode prepares the directory of a node that has left for the enrolment of a new node. It
-// returns an error if the new node has the same name, or if the old node has not finished leaving.
+// AllowNewNode lets a new node enrol in a directory whose previous node has left its federation. It
+// returns an error if both nodes have the same name, or if the previous node has not finished
+// leaving.
 func AllowNewNode(dir, name string) error {
 	if n, _ := ReadNote(dir); n != nil && n.Finished && n.Node != name {
 		return os.Remove(filepath.Join(dir, noteFile))
@@ -92,8 +93,8 @@ var (
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
 		"node.sock", ".new-*", sealedfile.RepairsDir}
 
-	// The ledger and the journal (sent.log) record how much privacy budget has been spent on the
-	// rows. These two files are therefore kept whenever the rows are kept.
+	// These files are deleted only if the node's rows are deleted. They include the ledger and the
+	// journal (sent.log), which record how much privacy budget has been spent on the rows.
 	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
 		"tables/*/store.keys*"}
 	rowFiles = []string{"store.db*", "store.erased", "store.expiry", "tables", "ledger", "estate",

@@ -21,9 +21,9 @@ import (
 func chainEnd(held audit.Roster, t reply, token *seal.Token) (end audit.Roster, err error) {
 	trusted, linked := []audit.Roster{held}, true
 	if restored := restoredRoster(held, t); restored.Version > held.Version {
-		// The reply may start with the restored roster itself. The loop below accepts only rosters
-		// that are newer than a trusted one. Decrement the trusted copy's version, so that the
-		// restored roster is accepted too.
+		// The reply may start with the restored roster itself, but the loop below accepts only
+		// rosters that are newer than a trusted roster. Trust a copy with a lower version, so that
+		// the loop also accepts the restored roster.
 		restored.Version--
 		trusted[0] = restored
 	}

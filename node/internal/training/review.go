@@ -21,8 +21,8 @@ import (
 // drift; see package review.
 type reviewer struct {
 	own review.NodeReview
-	// unit holds the column statistics of the first model that is evaluated. All models' losses are
-	// scaled with these statistics, so that the losses are comparable.
+	// `unit` holds the column statistics of the first model that is evaluated. The losses of all
+	// models are scaled with these statistics, to make them comparable.
 	unit *schemas.Statistics
 	// evalLosses holds each model's loss on each validation row in the task's evaluation window.
 	// The losses are kept only if the task compares the models with the one that is currently
@@ -32,8 +32,8 @@ type reviewer struct {
 	comparer comparer
 }
 
-// checkReviewed validates the task's list of models for which concept drift statistics are
-// requested (t.Reviewed). A correctly working leader never sends an invalid list.
+// checkReviewed validates t.Reviewed, which lists the models for which the task requests concept
+// drift statistics. A correctly working leader never sends an invalid list.
 func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 	n := len(t.Reviewed)
 	switch {

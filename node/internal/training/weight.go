@@ -25,8 +25,8 @@ func (w *Trainer) Weigh(
 		return round, nil
 	}
 	rows, atLeast := max(w.weightRows, round.ExactRows(u)), false
-	// If the table's rows were not counted, the row count comes from the update. That count may be
-	// too low if it has reached weight_cap, or if the update is an evaluation.
+	// If the table's rows were not counted, the row count comes from the update. It is then only a
+	// lower bound in two cases: if it has reached weight_cap, and in an evaluation round.
 	if w.weightRows == 0 {
 		atLeast = rows >= t.Job.WeightCap || t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	} else if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
@@ -43,10 +43,10 @@ func (w *Trainer) Weigh(
 // all rows, even if the task selects only recent ones. Otherwise coordinators could vary the
 // selection and use the weight to count individual rows.
 //
-// If the node owner limits the node's share of a masked sum, countWeightRows also limits the rows
-// that the task reads. This is needed because weight_cap does not apply to evaluations or to sums
-// over rows, such as tree histograms. Such a sum then reads at most weight_cap training rows. An
-// evaluation reads the same fraction of the validation rows.
+// The node owner may limit the node's share of a masked sum. Capping the weight does not enforce
+// that limit for evaluations or for sums over rows, such as tree histograms. countWeightRows
+// therefore also limits the rows that the task reads. A sum over rows reads at most weight_cap
+// training rows, and an evaluation reads a proportional part of the validation rows.
 func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	if !s.Masks().On || s.spec.IsPrivate() {
 		return nil
@@ -64,13 +64,13 @@ func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	return err
 }
 
-// boundWindows enforces the node owner's limit on the node's share of a masked sum when a task
-// reads only recent rows (a window).
+// boundWindows enforces the node owner's limit on the node's share of a masked sum. It applies to
+// tasks that read only recent rows (a window).
 //
-// Suppose that a window selects the newest fraction f of the rows. Every other node then
-// contributes at least f × w rows, where w is that node's weight. This node could contribute far
-// more, if it has recently received many rows. boundWindows therefore narrows the window to at most
-// f × w rows for this node too.
+// Suppose that a window selects the newest fraction f of the rows. Each of the other nodes then
+// contributes at least f times its weight in rows. This node could contribute far more than f times
+// its own weight, if it has recently received many rows. boundWindows narrows the window to prevent
+// that.
 //
 // Gradient training needs no such limit, because a gradient is scaled by its node's weight.
 func (w *Trainer) boundWindows(
@@ -86,8 +86,8 @@ func (w *Trainer) boundWindows(
 		share := int64(window.Newest) * min(t.Job.WeightCap, w.weightRows) / w.weightRows
 		return review.Window{At: math.MaxInt64, Newest: uint32(max(share, 1))}
 	}
-	// For an evaluation round, use the number of the job's last training round. The evaluation's
-	// concept drift statistics describe the rows that this training round read.
+	// Treat an evaluation round like the job's last training round, because its concept drift
+	// statistics describe the rows that the last training round read.
 	round := min(t.Key.Round, t.Job.Rounds)
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || s.Counts(round) {
 		train = bound(train)

@@ -60,8 +60,8 @@ func tokenError(err error) error {
 			"check this machine's clock, which shows "+clock.NowText()+
 				". If the clock is correct, ask an operator to create a new token with choir token create")
 	case errors.Is(err, seal.ErrForeign) && !rpc.HasCode(err, codes.Unavailable):
-		// The daemon's directory belongs to a different federation than the token. This was
-		// detected on this machine, not while connecting to a coordinator.
+		// The daemon's directory and the token belong to different federations. The error comes
+		// from a local check, not from a connection to a coordinator.
 		return usererr.WithHint(err,
 			"the directory belongs to another federation; set another dir in the configuration, or use a "+
 				"token from that federation")

@@ -25,9 +25,9 @@ type source struct {
 	folder string // empty for a model on the hub
 }
 
-// locate determines where the encoder that a schema column names is stored. The name refers to a
-// local directory if that directory exists, or if it is not a valid name for a model on the model
-// hub. Otherwise it refers to a model on the hub.
+// locate resolves the name of a text encoder in a schema. The name refers to a model on the model
+// hub if it is a valid hub name and no local directory has that name. Otherwise it refers to a
+// local directory.
 func locate(name, dir string) source {
 	folder := filepath.FromSlash(name)
 	if !filepath.IsAbs(folder) {
@@ -129,8 +129,9 @@ func RelativeTo(to, name, dir string) string {
 		return name
 	}
 	if hub.FullName(name) != "" && name == path.Base(name) && !cli.Exists(folder) {
-		// The name is not a directory, but a known hub model without its OWNER/ prefix. Leave it
-		// unchanged, so that the error from loading the encoder can suggest the full name.
+		// The name matches a known model on the model hub, except that the OWNER/ prefix is
+		// missing. No directory has this name either. Leave the name unchanged, so that the error
+		// from loading the encoder can suggest the full name.
 		return name
 	}
 	if locate(name, to).folder == folder && !filepath.IsAbs(name) {

@@ -70,8 +70,8 @@ func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *sch
 			sc.words[k] = foldedIndex(col.Categories)
 		}
 	}
-	// Set Grow so that the file may have extra columns and may lack optional ones. This does not
-	// extend the schema, which never grows during batch prediction.
+	// Set s.Grow so that the file may have extra columns and may lack optional ones. Despite this
+	// setting, batch prediction never extends the schema.
 	s.Grow = true
 	p.scoring, p.Unlabelled, p.Positive, p.Growth = sc, true, "", nil
 	return p, &s
@@ -140,14 +140,13 @@ func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) e
 	return schemas.FromInput(s, k, v, into, unseen)
 }
 
-// maxFraction is used to recognise columns of fractions between 0 and 1. A column is assumed to
-// hold fractions if its Max is at most maxFraction. Schema inference never gives such a column a
-// larger Max.
+// maxFraction is the largest Column.Max for which a column is assumed to hold fractions between 0
+// and 1. Schema inference never gives a column of fractions a larger Column.Max.
 const maxFraction = 2
 
 // checkPercent rejects a percentage in a column of fractions, and a fraction in a column of
-// percentages. Only the row is rejected, whereas an import would reject the whole file. `text` is
-// the field and x is its parsed value. sc may be nil.
+// percentages. In batch prediction such a value invalidates only its row, whereas an import would
+// reject the whole file. `text` is the field and x is its parsed value. sc may be nil.
 func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x float64) error {
 	if sc == nil || c.Kind != schemas.Numeric || text == "" {
 		return nil
@@ -167,8 +166,8 @@ func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x fl
 	return nil
 }
 
-// inputs returns the number of input columns that a file should have, and the indexes of those that
-// it lacks.
+// inputs returns the number of input columns that a file should have, and the indexes of the input
+// columns that the file lacks.
 func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent []int) {
 	for k := range s.Columns {
 		c, found := &s.Columns[k], has[k]
@@ -217,7 +216,7 @@ func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []i
 	return lacks, nil
 }
 
-// skipUnread marks the fields that the model does not need as ignored.
+// skipUnread makes the reader ignore the file's columns that the model does not need.
 func (f *tableReader) skipUnread() {
 	for i, k := range f.columns {
 		if k >= 0 && f.fields.config.scoring.skips(k) {
@@ -254,9 +253,9 @@ func (f *tableReader) setLayout() {
 	sc.DecimalComma = t.Separator == ';' && numbers.decimalComma >= numbers.decimalPoint
 }
 
-// setTypedLayout chooses the CSV dialect in which batch prediction writes its output, if the input
-// is a workbook or a Parquet file. For a workbook, it uses the same dialect as the files that were
-// imported into the table earlier.
+// setTypedLayout chooses the CSV dialect for the output of batch prediction when the input is a
+// workbook or a Parquet file. For a workbook, it follows the dialect of the table's earlier
+// imports.
 func (f *tableReader) setTypedLayout() {
 	config, rows := &f.fields.config, f.table.typed
 	sc, sheet := config.scoring, rows.Workbook
@@ -306,7 +305,8 @@ func (sc *scoringState) afterRow(f *rowReader) error {
 	return f.checkConflict()
 }
 
-// keySample is the number of JSON objects whose combined keys are checked like a CSV header.
+// keySample is the number of JSON objects that are sampled to find a file's column names. Their
+// combined keys are checked like a CSV header.
 const keySample = 200
 
 // parseInputs parses a JSON object for batch prediction.

@@ -121,11 +121,12 @@ func (f numberFormat) cell(stored string, from1904 bool) grid.Cell {
 	return cell
 }
 
-// precisionOf helps to detect whether a number of more than 15 digits was rounded by the program
-// that wrote the file. `stored` is the number's text, and x is the nearest float64.
+// precisionOf helps to detect whether a long number was rounded by the program that wrote the file.
+// `stored` is the number's text, and x is the nearest float64.
 //
-// The number has lost digits if the program's precision is `lostAt` or lower. The number's digits
-// prove that the program's precision is at least `shows`.
+// Both results describe that program's precision. `shows` is the minimum precision that is needed
+// to write these digits. `lostAt` is the highest precision at which the number must be assumed to
+// have lost digits.
 func precisionOf(stored string, x float64) (lostAt, shows grid.Precision) {
 	digits := significant(stored)
 	switch small := math.Abs(x) < 1<<53; {

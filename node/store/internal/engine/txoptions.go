@@ -14,9 +14,9 @@ func (tx *Tx) Destroy() { tx.destroys, tx.usesReserve = true, true }
 // Destroys reports whether Destroy was called.
 func (tx *Tx) Destroys() bool { return tx.destroys }
 
-// SetErasure sets whether the rows that the transaction destroys or hides are treated as erased. If
-// they are, the commit makes Snapshot.Erased return true for all earlier snapshots. Erasing a
-// customer or deleting an import is such an erasure, but removing expired rows is not.
+// SetErasure sets whether the transaction counts as an erasure. If it does, its commit makes
+// Snapshot.Erased return true for all earlier snapshots. Erasing a customer and deleting an import
+// count as erasures, but removing expired rows does not.
 func (tx *Tx) SetErasure(erases bool) { tx.erases = erases }
 
 // MarkRepair marks the transaction as a repair. Its commit invalidates all snapshots and removes

@@ -28,7 +28,7 @@ const (
 // Never is an expiry cutoff that is earlier than every row's time, so no rows expire.
 const Never = math.MinInt64
 
-// Times reads the value of a schema's time column from rows.
+// Times locates a schema's time column within a row. Its methods read a row's timestamp.
 type Times []placed
 
 // TimesOf returns the Times for s. The result is empty if s has no time column.
@@ -84,9 +84,9 @@ func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	return arrived
 }
 
-// Latest returns the later of a row's arrival time and its own timestamp. When the row is erased,
-// its tombstone must block rows up to this time. The timestamp is accepted even if it is up to a
-// year in the future, because the node's clock or the file's time zone may have been wrong.
+// Latest returns a row's arrival time or its own timestamp, whichever is later. When the row is
+// erased, its tombstone must block rows up to the returned time. Latest accepts a timestamp that is
+// up to a year in the future, because the node's clock or the file's time zone may have been wrong.
 func (t Times) Latest(row schemas.Row, arrived, now int64) int64 {
 	if at, ok := t.Of(row, max(arrived, now)+year); ok {
 		return max(at, arrived)

@@ -32,8 +32,8 @@ type Tombstone struct {
 	// Until is a cutoff time. Rows with a timestamp at or before it are treated as older than the
 	// erasure.
 	Until int64
-	// Orders is the number of times that this row owner has been erased. Once a tombstone has been
-	// relaxed, only a new erasure can make it stricter again.
+	// Orders is the number of times that this row owner has been erased. After Tombstones.Lift has
+	// relaxed a tombstone, only a new erasure can make it stricter again.
 	Orders uint64
 }
 
@@ -195,9 +195,9 @@ func (ts Tombstones) Merge(backup Tombstones) Tombstones {
 	return next
 }
 
-// NotAppliedTo returns the tombstones in ts for erased rows that a backup may still contain. These
-// are the erasures that were unfinished, or had not been ordered yet, when the backup was made.
-// `backup` holds the tombstones that were saved in that backup.
+// NotAppliedTo returns the tombstones in ts for erased rows that a backup may still contain. A
+// tombstone is included if its erasure had not been completed when the backup was made. The
+// argument holds the tombstones that were saved in the backup.
 func (ts Tombstones) NotAppliedTo(backup Tombstones) Tombstones {
 	return ts.where(func(s secret, m mark, t Tombstone) bool {
 		then := backup[s][m]

@@ -94,19 +94,19 @@ type batchWriter struct {
 	src     *Source
 	token   string
 	shares  engine.Shares
-	// growth tracks the categories and ranges that the batch would add to the schema, in its own
-	// copy of the schema. The rows use that copy until batchWriter.admit updates the transaction's
-	// schema.
+	// `growth` holds a copy of the schema, extended with the batch's new categories and ranges. The
+	// batch's rows use this copy until batchWriter.admit updates the transaction's schema.
 	growth *growth.Growth
 	digest string
 	rows   []schemas.Row
 	lines  []int
 	absent [][]int // for each row, the indexes of the columns that the input lacks
 
-	// timings holds the reliability of each input row's timestamp. Unlike the `rows` field, it
-	// keeps its entries for the rows that batchWriter.admit drops.
+	// `timings` holds the reliability of each input row's timestamp. It covers all input rows,
+	// including those that batchWriter.admit drops.
 	timings []forget.Timing
-	// numbers holds the input position of each row that batchWriter.admit keeps, counting from 1.
+	// `numbers` holds the position of each accepted row in the input, counting from 1. It is set by
+	// batchWriter.admit.
 	numbers []int
 	// firstStored is the Unix time at which the batch was first stored. It is meaningful only if
 	// this call is a retry (Already is true).
@@ -115,8 +115,7 @@ type batchWriter struct {
 	// earlier arrival time.
 	arrived int64
 
-	// corrects is true if the batch fixes stored numeric values that had caused a validation
-	// warning.
+	// `corrects` is true if the batch fixes stored numbers that had caused a validation warning.
 	corrects bool
 }
 

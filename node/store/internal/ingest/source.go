@@ -27,8 +27,9 @@ type Source struct {
 	Shares engine.Shares // split proportions; zero means DefaultShares
 	Format data.Format   // file format; empty means CSV
 	CSV    readers.CSV   // CSV format options; SkipBad applies to every format
-	// Positive is the label in an IDX file that is imported as true. All other labels are imported
-	// as false. If Positive is 0, a boolean column accepts only the labels 0 and 1.
+	// Positive converts the labels of an IDX file to booleans. The label that equals Positive
+	// becomes true, and all others become false. If Positive is 0, a boolean column accepts only
+	// the labels 0 and 1.
 	Positive int
 	Size     int64                  // file size in bytes, for Progress; 0 if unknown
 	Progress func(done, size int64) // called periodically with the bytes read so far; may be nil
@@ -135,8 +136,8 @@ func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validat
 		how.Room = &readers.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}
 	}
 	each := func(line int, row schemas.Row) error {
-		// Check for cancellation at each row. Some formats are first copied to a temporary file,
-		// and after that the check in Input.Read no longer runs.
+		// Check for cancellation at each row. The check in Input.Read is not enough, because some
+		// formats are parsed from a temporary copy of the input.
 		if err := in.ctx.Err(); err != nil {
 			return err
 		}

@@ -10,9 +10,10 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// declaredName is the name under which a table stores the schemas that users have set (see
-// [Declared]). They are stored separately because, with Schema.Grow, imports add unreviewed values
-// to the table's own schema. They are kept even if Schema.Grow is turned off later.
+// declaredName is the name under which a table stores its [Declared] record, which lists the
+// schemas that users have set. The table's current schema cannot serve this purpose, because
+// imports add unreviewed values to it if Schema.Grow is set. The record is kept even if Schema.Grow
+// is turned off later.
 
 const declaredName = "declared schema"
 
@@ -20,9 +21,9 @@ const declaredName = "declared schema"
 // ranges that imported rows added automatically.
 type Declared struct {
 	Schema *schemas.Schema `json:"schema"` // the union of all schemas that users have set
-	// Digests holds the digest of each schema that a user has set. The digests ignore the schema's
-	// key settings and text encoder digests, so that they can be compared with the digest of a
-	// job's schema.
+	// Digests holds the digest of each schema that a user has set. Key column settings and text
+	// encoder digests are left out when hashing, so that the result can be compared with the digest
+	// of a job's schema.
 	Digests []string `json:"digests"`
 }
 
@@ -69,11 +70,12 @@ func (d *Declared) Equal(other *Declared) bool {
 }
 
 // Declares reports whether the node owner has in effect approved a job's schema. This matters if
-// imports have extended the table's schema automatically. The job's schema is approved in either of
-// these cases:
+// imports have extended the table's schema automatically. The job's schema counts as approved in
+// either of these cases:
 //
-//   - The node owner has set that same schema on the table.
-//   - It accepts every row that the owner's schemas accept, and does not widen their ranges of ids.
+//   - The node owner has set the job's schema on the table.
+//   - The job's schema accepts every row that the node owner's schemas accept, and allows no wider
+//     ranges of ids than they do.
 func (t *Table) Declares(job *schemas.Schema) bool {
 	own, d := t.Schema(), t.Declared()
 	switch {
@@ -89,9 +91,9 @@ func (t *Table) Declares(job *schemas.Schema) bool {
 // widensIDs reports whether the job's schema allows a wider range of numeric ids than the schema
 // that users have set on the table (`set`).
 //
-// It checks only id columns that are required or are the label. A job skips a row if such an id is
-// out of range. By varying the range, a series of jobs could therefore learn how many rows have ids
-// in each part of it.
+// It checks only the label column and required columns, because a job skips a row whose id in such
+// a column is out of range. A series of jobs with different ranges could therefore learn how the
+// rows' ids are distributed.
 func widensIDs(job, set *schemas.Schema) bool {
 	known := ColumnsByName(set)
 	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {

@@ -40,7 +40,8 @@ and exits with code 1.
 Example: choir data erase --owner u247 --yes`
 }
 
-// Run erases a customer, or the rows without an owner.
+// Run erases a customer's rows. With --ownerless, it erases the rows that belong to no customer
+// instead.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !c.Ownerless {
 		if err := checkOtherShops(ctx, t, c.Flag, c.Owner, c.commandLine()); err != nil {

@@ -48,7 +48,7 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 		return err
 	}
 	log = log.With("node", file.Name)
-	// An unusable proxy is only logged, because the node can still serve predictions without it.
+	// If the proxy is unusable, log the error and continue. The node can still serve predictions.
 	if err := tunnel.Check(); err != nil {
 		log.Error("the proxy cannot be used", "error", err)
 	}
