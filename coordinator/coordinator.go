@@ -74,7 +74,9 @@ type Coordinator struct {
 	blobDamage damageLog
 	logDamage  damageLog
 
-	// This coordinator's identity and trust roots.
+	// The following fields hold this coordinator's identity and the root certificates that it
+	// trusts.
+	//
 	// onDisk is true if the keys and certificates were loaded from the directory rather than passed
 	// in Deps.
 	onDisk bool
@@ -102,9 +104,9 @@ type Coordinator struct {
 	attester     *attester
 	roster       atomic.Pointer[signedRoster] // newest roster signed by a majority
 	rosterOffers rosterOffers
-	// laterRestore ensures that a warning about a rejected restore is logged only once. A node
-	// rejects the federation's last restore from a backup if it has already seen another restore
-	// with the same or a higher number.
+	// laterRestore is true once this coordinator has warned that a node rejects the federation's
+	// restore from a backup. The warning is logged only once. Restores are numbered, and a node
+	// rejects one if it has already seen another with the same or a higher number.
 	laterRestore atomic.Bool
 
 	// Components that track nodes and run training rounds.

@@ -61,9 +61,9 @@ func (c nodesService) Poll(
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
-		// If the job's fixed sets have been reassigned, attach a proof that the reassignment is in
-		// the audit log. Ignore the poll's deadline while fetching the proof, because it may
-		// already have passed.
+		// If the nodes have been assigned to new fixed sets, attach proof that the audit log
+		// records this change. The poll's deadline may already have passed, so ignore it while
+		// fetching the proof.
 		if t := reply.GetTask(); t.GetGrouping() > 1 {
 			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
 				func(held *attestedHead) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
@@ -76,9 +76,9 @@ func (c nodesService) Poll(
 			return reply, nil
 		}
 		if !req.Onward || !isWantedElsewhere(s, req.Working.GetKey().GetJob(), node) {
-			// A node may poll while it is still uploading an update. If another job is waiting for
-			// the node, the poll watches for state changes, so that it can return that job's task
-			// as soon as the update is accepted. In all other cases, such as here, it ignores them.
+			// Do not wake this poll on every state change. That is needed only if the node is still
+			// uploading an update and another job is waiting for it. The poll can then return the
+			// other job's task as soon as the update is accepted.
 			changed = nil
 		}
 		select {
@@ -263,9 +263,8 @@ func (c nodesService) task(
 			t.Shadowed = false
 		}
 		t.Next = c.rounds.Next(s, name, r)
-		// This masked round forms new groups, and each step of its protocol has a separate
-		// deadline. The node therefore gets the full round duration, however long ago the round
-		// opened.
+		// Give the node the full round duration, no matter when the round opened. This masked round
+		// forms new groups, so each step of its protocol has a separate deadline.
 		if t.Grouped && !r.Adopted() {
 			t.RemainingMs = max(t.Job.DurationMs, t.Job.LongestMs)
 		}

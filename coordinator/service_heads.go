@@ -87,12 +87,12 @@ func (c headsService) Prove(
 	return reply, nil
 }
 
-// coveringHead returns a log head that a majority of the coordinators has signed. The head covers
-// the largest log size in the request. If this coordinator's audit log is shorter than that, the
-// head covers the whole log. If a new head cannot be signed, a large enough cached head is
-// returned.
+// coveringHead returns a log head that a majority of the coordinators has signed. The request lists
+// sizes of the audit log, and the head covers the largest of them. If this coordinator's log is not
+// that long, the head covers the whole log. If signing a new head fails, coveringHead falls back to
+// the cached head, provided that it is large enough.
 //
-// coveringHead also returns a state whose audit log contains all records up to the head.
+// It also returns a state whose audit log contains all records up to the head.
 func (c headsService) coveringHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest,
 ) (*state.State, audit.Head, error) {

@@ -21,8 +21,8 @@ type rootCache struct {
 }
 
 // roots returns the root certificates that this coordinator trusts. They normally come from the
-// replicated state. That state may not yet contain the root that issued this coordinator's
-// certificate, for example just after joining. Until it does, the coordinator trusts only that one
+// replicated state. However, a coordinator that has just joined may not find the root of its own
+// certificate in the state yet. Until that root appears there, the coordinator trusts no other
 // root.
 func (c *Coordinator) roots() seal.Lineage {
 	s, own := c.replica.State(), c.certificates.Load().root
@@ -97,10 +97,10 @@ func (c *Coordinator) identify(cs tls.ConnectionState) (seal.Identity, error) {
 	return c.callers.PeerIdentity(cs, c.roots(), c.deps.Now())
 }
 
-// identifyAndNote is like identify, but also records a new gRPC connection from another coordinator
+// identifyAndNote is like identify, but also counts a new gRPC connection from another coordinator
 // as an incoming call. The leader monitors incoming calls to decide whether to hand over
-// leadership. New connections are included because the followers of a slow leader keep
-// reconnecting, and may time out before they can send an actual call.
+// leadership. Connections must count, because the followers of a slow leader may keep timing out
+// and reconnecting without ever sending a call.
 func (c *Coordinator) identifyAndNote(conn tls.ConnectionState) (seal.Identity, error) {
 	id, err := c.identify(conn)
 	if err == nil && id.Role == seal.RoleCoordinator && conn.NegotiatedProtocol == cluster.ProtoGRPC {

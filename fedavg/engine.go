@@ -47,10 +47,10 @@ func newNativeEngine(c *Client, trainer *model.Trainer) trainEngine {
 	return n
 }
 
-// begin chooses the buffer for the quantised delta. It reuses the global model's memory if the
-// caller allows that (w.Spend), because the model is not needed once the delta is computed. DP-SGD
-// with shared noise always gets a separate buffer, because it writes the delta while training is
-// still running.
+// begin chooses the buffer for the quantised delta. If the caller allows it (w.Spend), the delta
+// overwrites the global model, which is no longer needed after training. The exception is DP-SGD in
+// which each node adds a share of the noise. It writes the delta during training, and so needs a
+// separate buffer.
 func (c *nativeEngine) begin(w *Work) error {
 	spent := c.inPlace
 	if c.inPlace = w.Spend && !mechanism.SharesNoise(c.a.Privacy); c.inPlace {

@@ -18,8 +18,8 @@ import (
 // concurrently.
 type Simulation = Lab
 
-// Lab is the former name of Simulation. The interface is still declared under this name, because
-// fields in other packages have this type.
+// Lab is the former name of Simulation. Simulation is declared as an alias of Lab, rather than the
+// reverse, because fields in other packages have the type Lab.
 //
 // Deprecated: Use Simulation.
 type Lab interface {
@@ -31,9 +31,11 @@ type Lab interface {
 	// slot until it calls Return.
 	Take(ctx context.Context, node string) (*Slot, error)
 	// Computed is called after a node has trained in a round, with the resulting update or error.
-	// The update is valid only during the call. If Computed returns nil, the node sends the update.
-	// To replace the update, Computed returns a function. The node then releases its slot, calls
-	// the function and sends its result. The function may block until other nodes have trained.
+	// The update is valid only during the call.
+	//
+	// If Computed returns nil, the node sends the update. If it returns a function, the node
+	// releases its slot, calls that function, and sends the function's result instead. The function
+	// may block until other nodes have trained.
 	Computed(node string, round uint64, u *fedavg.Update,
 		err error) (substitute func(ctx context.Context) (*fedavg.Update, error))
 	// Return frees a slot.
@@ -74,16 +76,16 @@ type environment struct {
 	// enterStep returns an error if the node should drop out of a masked round at this step.
 	enterStep func(round uint64, step string) error
 
-	// `work` runs a task. See the method Node.work for the meaning of its results.
+	// This function runs a task. Its results have the same meaning as those of the method
+	// Node.work.
 	work func(*Node, context.Context, *choirv1.Task, []*choirv1.RoundKey) (bool, *pollResult)
-	// startRetention starts the expiry and erasure of rows, and startBackground starts the other
-	// background work on rows. The work runs until stop is called. In a simulation, both do
-	// nothing.
+	// startRetention starts the background work that expires and erases rows. startBackground
+	// starts all other background work on rows. Each returns a function that stops its work. In a
+	// simulation, both do nothing.
 	startRetention, startBackground func(n *Node, ctx context.Context) (stop func())
 	announceShutdown                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
 
-	// This option and the following ones are true for a deployed node and false for a simulated
-	// one.
+	// All remaining fields are true for a deployed node and false for a simulated one.
 	//
 	// If `durable` is true, updates are stored on disk until they are acknowledged. The journal of
 	// sent updates and the records of masked rounds are also synced to disk.

@@ -88,8 +88,9 @@ func latestEvaluation(rounds []*state.Round) state.Evaluation {
 	return state.Evaluation{}
 }
 
-// learningCurves returns up to two charts, each of which plots one metric by round. Of the metrics
-// that labelTask defines, it plots the first one that has values, and the last one.
+// learningCurves returns up to two charts, each of which plots one of labelTask's metrics by round.
+// One chart shows the first metric in the task's list that has any values. The other shows the last
+// metric in that list.
 func learningCurves(labelTask task.Task, rounds []*state.Round) (charts []template.HTML) {
 	all := labelTask.Figures()
 	lines := make([]plot.Line, len(all))

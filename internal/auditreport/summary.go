@@ -256,7 +256,7 @@ type tally struct {
 	noun string
 }
 
-// formatTallies lists the tallies that are not zero.
+// formatTallies formats counts with their nouns as a comma-separated list. It omits counts of zero.
 func formatTallies(all ...tally) string {
 	var parts []string
 	for _, t := range all {

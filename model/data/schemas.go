@@ -21,16 +21,17 @@ type (
 	Values = schemas.Values
 	// RowBuffer is reusable memory for rows. The zero value is ready to use.
 	RowBuffer = schemas.RowBuffer
-	// Unseen is a callback that reports a value that a column does not accept, such as a new
-	// category. It receives the column, the row, the reason, and a description of the substitute
-	// that was used.
+	// Unseen is a callback for a value that a column does not accept, such as a new category. It
+	// receives the column, the row, a description of the problem, and a description of the
+	// replacement value.
 	Unseen = schemas.Unseen
 	// Statistics holds sums over the rows of all nodes, and uses them to standardise features.
 	Statistics = schemas.Statistics
 	// Seen summarises the distribution of one column, as recorded in the statistics.
 	Seen = schemas.Seen
-	// Quantile describes one edge of a bin or piecewise-linear segment. It holds the edge's value,
-	// the fraction of values equal to it, and the fraction between this edge and the next.
+	// Quantile describes one edge of a bin or piecewise-linear segment. It holds the edge's value
+	// and two fractions: the fraction of a column's values that equal the edge, and the fraction
+	// that lie between this edge and the next.
 	Quantile = schemas.Quantile
 	// Bin describes a model input whose value is a bin number.
 	Bin = schemas.Bin
@@ -154,12 +155,13 @@ func TimeOf(x float64) time.Time { return schemas.StoredTime(x) }
 // reads such a value as UTC, although it may be a local time.
 func Zoneless(text string) bool { return schemas.Zoneless(text) }
 
-// OwnerHashes is the default number of hash values (the column's Max) for an owner column with
-// hashed ids.
+// OwnerHashes is the default number of values to which the ids of row owners, such as customers,
+// are hashed. It is the default for the Max of an owner column with hashed ids.
 const OwnerHashes = schemas.OwnerHashes
 
-// HashOwner hashes a row owner's id to a number from 1 to [OwnerHashes]. An owner column with
-// hashed ids stores the same number if it has the default range. See [schemas.HashOwner].
+// HashOwner hashes the id of a row owner, such as a customer, to a number from 1 to [OwnerHashes].
+// This is the number that a column of hashed owner ids stores, unless the schema changes the
+// column's range. See [schemas.HashOwner].
 func HashOwner(id string) float64 { return schemas.HashOwner(id) }
 
 type (

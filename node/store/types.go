@@ -62,7 +62,7 @@ type (
 	// Tombstone is kept after a customer's rows are erased. It describes which of that customer's
 	// rows are blocked from being stored again.
 	Tombstone = retention.Tombstone
-	// Sweep holds the options of Tables.Expire. They limit which expired rows may be destroyed.
+	// Sweep holds the options of Tables.Expire, which limit the expired rows that it may destroy.
 	Sweep = retention.Sweep
 	// Expiry is the result of Expire for one table that has a retention period.
 	Expiry = retention.Expiry
@@ -81,8 +81,8 @@ type (
 	Ledger = recovery.Ledger
 )
 
-// These constants name the splits. Train holds the training rows. Validation holds the rows on
-// which models are evaluated during rounds. Held holds test rows for the node owner's own use.
+// These constants name the splits. `Train` holds the training rows. `Validation` holds the rows on
+// which models are evaluated during rounds. `Held` holds test rows for the node owner's own use.
 const (
 	Train      = engine.Train
 	Validation = engine.Validation

@@ -78,9 +78,9 @@ type history struct {
 	ledger Ledger
 	// capDelta is the delta of the federation's cap on epsilon, as the officer's policy states it.
 	capDelta string
-	// uncharged holds the private jobs that were running in a restored backup and have no
-	// WrittenOff record yet. That record spends the privacy budget of the rounds that the restore
-	// may have lost. No round may open while this map is not empty.
+	// A restore from a backup may lose rounds that spent privacy budget. For each private job that
+	// was running in the backup, a WrittenOff record must charge for those rounds. `uncharged`
+	// holds the jobs that still lack this record. No round may open until the map is empty.
 	uncharged        map[string]bool
 	approvalRequired bool // whether every job needs an approval
 	// masks holds the weakest secure aggregation settings that the officers' policy allows.

@@ -17,11 +17,11 @@ const MostTrials = 2
 // run and the previous one use that default.
 type RunPlanned struct {
 	Job string
-	// Began is the number of the run's first training round, minus 1. If the run starts from
-	// scratch (Anew), Began is also the number of the round that collects statistics.
+	// Began is the round number just before the run's first training round. If the run starts from
+	// scratch (Anew), the round with this number collects statistics.
 	//
-	// If Began is 0, training continues after the job's last round, and all fields except Job are
-	// zero.
+	// If Began is 0, training simply continues after the job's last round. All fields except Job
+	// are then zero.
 	Began        uint64
 	Train, Judge Window
 	Anew         bool // true if the run starts from scratch, with new statistics and a new model

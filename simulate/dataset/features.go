@@ -45,8 +45,8 @@ func (d *Dataset) WithInputsByBatch(inputs string) (*Dataset, error) {
 	return d.withInputs(inputs, true)
 }
 
-// ByBatch reports whether Train.X and Test.X are missing, so that features must be computed from
-// Statistics and the rows.
+// ByBatch reports whether the features must be computed batch by batch, from the rows and
+// d.Statistics. In that case Train.X and Test.X are nil.
 func (d *Dataset) ByBatch() bool {
 	return d.Train.X == nil && d.TrainRows != nil && d.Statistics != nil
 }

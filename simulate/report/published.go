@@ -52,8 +52,8 @@ func (s *Setup) Expected() []simulate.Expected {
 	for _, e := range b.Expected {
 		if whole := e.Metric != "accuracy" || len(e.Rounds) > 0 ||
 			values["rounds"] == s.values["rounds"]; whole {
-			// Keep this published result. The only results left out are final accuracies that were
-			// measured after a different number of rounds.
+			// This published result is comparable. A published final accuracy is comparable only if
+			// it was measured after the same number of rounds; other results always are.
 			out = append(out, e)
 		}
 	}
@@ -105,7 +105,8 @@ func describeMetric(e simulate.Expected) string {
 	return "final accuracy"
 }
 
-// formatSpread formats a mean, with its range if seeds differ.
+// formatSpread formats the mean of a value over several random seeds. It appends the range if the
+// values differ.
 func formatSpread(s Spread, unit func(float64) string) string {
 	switch {
 	case math.IsNaN(s.Mean):

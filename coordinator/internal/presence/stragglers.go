@@ -32,13 +32,13 @@ const (
 type Step struct {
 	Attempt attempt.ID
 	Kind    choirv1.RoundKind
-	// Step is the step of the secure aggregation protocol. It is STEP_UNSPECIFIED in an unmasked
-	// round, which has only one step.
+	// Step is the step of the secure aggregation protocol. It is STEP_UNSPECIFIED in a round
+	// without secure aggregation, which has only one step.
 	Step choirv1.Step
-	// Adopted is true if a masked round skipped its key exchange (STEP_KEYS), because the nodes
-	// prepared keys and groups during the previous round. Nodes normally train during the key
-	// exchange, but in such a round they train during this step. This step therefore gets the time
-	// limits of the key exchange.
+	// Adopted is true if a masked round reuses the keys and groups that the nodes prepared during
+	// the previous round. Such a round skips the key exchange (STEP_KEYS), during which nodes
+	// normally train. They train during this step instead, so it gets the time limits of the key
+	// exchange.
 	Adopted bool
 	// Timed is true if the nodes' response times should be recorded. The times are accurate only if
 	// the step started under the current leader.
@@ -49,17 +49,18 @@ type Step struct {
 	Duration      time.Duration // the job's round duration
 }
 
-// StepWaiter decides how long the leader keeps waiting for each node in one step of a round. In an
-// unmasked round, its times are measured from the opening of the attempt. In a masked round, they
-// are measured from the start of the protocol step. It is not safe for concurrent use.
+// StepWaiter decides how long the leader keeps waiting for each node in one step of a round. A
+// masked round has several steps, and times are measured from the start of the current one. Other
+// rounds have a single step, which starts when the attempt opens. A StepWaiter is not safe for
+// concurrent use.
 type StepWaiter struct {
 	cohortView
 	tracker *Tracker
 	key     attempt.ID
 	step    timedStep
 	timed   bool // see Step.Timed
-	// busy is the time that the coordinators may need to handle one call from every node in the
-	// step. It is added to the time limits for the nodes.
+	// `busy` is extra time that is added to each node's time limit. It allows for the time that the
+	// coordinators need to handle one call from every node in the step.
 	busy     time.Duration
 	duration time.Duration // the job's round duration
 	// grouped is true in the later steps of a masked round, when the nodes have computed their
@@ -113,9 +114,10 @@ func (p *StepWaiter) Lost(s *state.State) func(node string) bool {
 	return func(node string) bool { return refuses(node) || p.isGone(node) }
 }
 
-// ShouldStop reports whether the leader should stop waiting for the given nodes in this step. It
-// returns true if their usual response time has passed and none of them is making progress. It then
-// also raises their recorded response times, so that the next round waits longer for them.
+// ShouldStop reports whether the leader should stop waiting for the given nodes in this step. This
+// is the case if their usual response time has passed and none of them is making progress. Before
+// returning true, it raises their recorded response times, so that the next round waits longer for
+// them.
 func (p *StepWaiter) ShouldStop(nodes []string) bool {
 	if p.open <= p.limit(nodes) || p.shouldExtend(nodes) {
 		return false
@@ -139,8 +141,8 @@ func (p *StepWaiter) limit(nodes []string) time.Duration {
 		return p.duration
 	}
 	longest := p.duration
-	// Apart from the upload of the update, the later steps of a masked round involve no training
-	// and send only a few kilobytes. A shorter time limit is enough for them.
+	// Use a shorter time limit for the later steps of a masked round. They involve no training and
+	// send only a few kilobytes. The exception is STEP_INPUT, in which nodes upload their updates.
 	if p.grouped && p.step.step != choirv1.Step_STEP_INPUT {
 		longest = min(longest, maxStall)
 	}
@@ -156,9 +158,9 @@ func (p *StepWaiter) limit(nodes []string) time.Duration {
 	return limit
 }
 
-// setView stores newly fetched statuses of the attempt's nodes. If the previous statuses showed
-// more recent progress for a node, that progress is kept. The coordinator that observed it may have
-// failed since.
+// setView stores newly fetched statuses of the attempt's nodes. A new status may show less progress
+// than the previous one, because the coordinator that saw the progress may have failed. In that
+// case setView keeps the previously known progress.
 func (p *StepWaiter) setView(v cohortView, at time.Duration) {
 	for name, old := range p.nodes {
 		one := v.nodes[name]
@@ -191,18 +193,16 @@ func (p *StepWaiter) isGone(node string) bool {
 // isProgressing reports whether a node has made progress recently, and is therefore worth waiting
 // for.
 //
-// The rules are more lenient until the minimum cohort has responded. During that time, a node that
-// is working on another job is treated as making progress. So is a node whose external trainer is
-// still running, unless the trainer takes far longer than it did last time.
+// Until the minimum cohort has responded, work on another job also counts as progress. So does an
+// external trainer that is still running, unless it takes far longer than it did last time.
 //
-// For a member of a masking group, work on another job is accepted even after the minimum cohort
-// has responded. Members are idle between steps, so they may start other work.
+// For a member of a masking group, work on another job counts even after the minimum cohort has
+// responded. Members are idle between steps, so they may start other work.
 func (p *StepWaiter) isProgressing(node string) bool {
 	one := p.nodes[node]
-	// This round reuses masking groups that were prepared in the previous round, and it needs every
-	// node. A node may lose its connection before it has reported any progress. Keep waiting for
-	// it, because a new attempt would need the same node, and all other nodes would have to repeat
-	// their work.
+	// Keep waiting even if the node has reported no progress, since it may have lost its
+	// connection. This round reuses masking groups from the previous round and needs every node. A
+	// new attempt would still need this node, and all other nodes would have to repeat their work.
 	if p.adopted && p.allNeeded && p.open < minStallIfNeeded {
 		return true
 	}
@@ -223,8 +223,8 @@ func (p *StepWaiter) isProgressing(node string) bool {
 	}
 	earned := waitFactor * (p.open - one.Stalled)
 	switch stage := one.Progress.Stage; {
-	// Enough nodes have responded to this step of a masked round, and this node has made no
-	// progress since the step started.
+	// Give up on this node: it has made no progress since this step of the masked round started,
+	// and the minimum cohort has already responded.
 	case own && p.enough && p.grouped && one.Stalled > p.open:
 		return false
 	case !own && p.enough && p.grouped && !one.Left:

@@ -41,9 +41,9 @@ type unmasking struct {
 	localSums map[state.Digest]PartialSum
 
 	mu sync.Mutex // guards localSums and the fields below while groups are unmasked
-	// needs[g] is the number of members of group g that must have sent their secret shares before
-	// the leader next tries to unmask that group. It is 0 if the group is already unmasked or has
-	// failed permanently.
+	// This slice is indexed by group. Each entry says how many of the group's members must have
+	// sent their secret shares before the leader next tries to unmask the group. The entry is 0 if
+	// the group is already unmasked or has failed permanently.
 	needs []int
 	all   roundUpdates
 	// needsMore is true if a group cannot be unmasked until one more member sends its secret
@@ -235,9 +235,9 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 
 // unmaskGroup adds up a group's batches of updates and removes the masks.
 //
-// Some rounds sum evaluations separately for each fixed set. In such a round, the group's sum
-// includes a set's evaluations only if all members of the set contributed. The second result then
-// holds one sum for each such set.
+// Some rounds sum evaluations separately for each fixed set of nodes. In such a round, a set's
+// evaluations are included only if all its members contributed. The second return value holds one
+// sum for each included set.
 func (u *unmasking) unmaskGroup(
 	ctx context.Context, group int, answers secagg.Messages,
 ) (*fedavg.Sum, []updatecodec.SetSum, []secagg.Fault, error) {

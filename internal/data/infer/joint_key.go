@@ -10,10 +10,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Choosing the wrong key column does harm at a later import. If different rows then have the same
-// key, the file is rejected or its rows overwrite others. Having no key column is safer: rows that
-// are imported again are merely counted twice, with a warning. A key is therefore inferred only if
-// the columns' names or structure imply that it is unique.
+// A wrong choice of key column causes harm in later imports. If two different rows have the same
+// key, the file is rejected or one row overwrites the other. Having no key column is safer: rows
+// that are imported again are merely counted twice, with a warning. A key is therefore inferred
+// only if the columns' names or structure imply that it is unique.
 
 const (
 	// minKeyRows is the minimum number of rows needed to infer a key column. In a shorter file, a
@@ -22,9 +22,10 @@ const (
 	// minPeopleRows is the minimum number of rows needed to choose a customer id as the key column.
 	// In a shorter file, each customer may appear only once by coincidence.
 	minPeopleRows = 100
-	// seriesEvidence prevents choosing a time series key that is unique only by coincidence. For
-	// each column of the key, fillsGrid estimates how many duplicate keys there would be if the
-	// column's values were random. Each estimate must be at least seriesEvidence.
+	// seriesEvidence is a threshold that rejects a time series key that is unique only by
+	// coincidence. For each column that identifies a series, fillsGrid estimates how many duplicate
+	// keys would occur if that column's values were random. The key is accepted only if every
+	// estimate reaches this threshold.
 	seriesEvidence = 10
 	seriesColumns  = 8 // maximum number of candidate columns for a time series key
 )
@@ -60,8 +61,13 @@ func (c *collection) setKey(all *drafter, out *Draft) error {
 	return c.checkAll(out)
 }
 
-// keys returns the candidate keys, most likely first: an id with a line number, an id alone, an id
-// with the item or shop, the columns of an interaction log, and the date of a time series.
+// keys returns the combinations of columns that could form the table's key, most likely first:
+//
+//   - an id column and a line number;
+//   - an id column alone;
+//   - an id column and an item or shop column;
+//   - the columns of a log of customer interactions;
+//   - the date of a time series.
 func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColumn) {
 	if all.rows < minKeyRows {
 		return nil
@@ -141,12 +147,12 @@ func (p *profile) identifierRank() (rank int) {
 }
 
 // isRowCounter reports whether a column may be a row or order counter that restarts in each export.
-// This is the case if its name suggests a row number, or if in some file its numbers start near 1
-// and have few gaps.
+// Either of two signs is enough: the column's name suggests a row number, or its numbers in one of
+// the files start near 1 and have few gaps.
 func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
-	// The first number of a row counter is at most 10 (`start`). Its last number is at most 10
-	// times the number of rows (`sparse`). This allows for gaps, because the export may have been
-	// filtered.
+	// A column looks like a row counter if its lowest value is at most `start`, and its highest
+	// value is at most `sparse` times the number of rows. Gaps are allowed because the export may
+	// have been filtered.
 	const start, sparse = 10, 10
 	counts := rowNumbers.MatchString(s.name)
 	c.each(s, func(e *nodeFile, p *profile) {
@@ -233,16 +239,17 @@ func (c *collection) daily(when *sharedColumn) bool {
 	return daily
 }
 
-// groupsLines reports whether the column holds order ids, and some orders span several rows. Such a
-// file cannot use time and item as its key, because two different orders may have the same time and
-// item.
+// groupsLines reports whether the column holds order ids, and some orders span several rows. A file
+// with such a column cannot be keyed by its time and item columns, because two orders may contain
+// the same item at the same time.
 func (s *sharedColumn) groupsLines() bool {
 	return s.all.header.Reference && s.all.column.Kind == schemas.ID &&
 		!s.every(func(p *profile) bool { return p.unique })
 }
 
-// regular reports whether the times denote periods, such as days or months, rather than instants.
-// This is the case if most consecutive times are the same distance apart.
+// regular reports whether the values of a time column stand for periods, such as days or months,
+// rather than instants. It assumes so if at least half of the gaps between consecutive times are
+// equal.
 func (c *collection) regular(when *sharedColumn) bool {
 	const day, month = 24 * 60 * 60, 30 * 24 * 60 * 60
 	all, usual := 0, 0
@@ -266,9 +273,11 @@ func (c *collection) regular(when *sharedColumn) bool {
 
 // fillsGrid reports whether a candidate key for time series, such as date and shop, is unique by
 // design rather than by coincidence. `when` is the time column, and `of` lists the columns that
-// identify a series. The file must have rows for a large fraction of all combinations of time and
-// series. In addition, each series column must distinguish many otherwise equal rows, because it
-// could distinguish a few by coincidence.
+// identify a series.
+//
+// Two conditions must hold. A file must have rows for at least a fifth of all combinations of time
+// and series. In addition, the key must be unlikely to stay unique if any column in `of` held
+// random values (see seriesEvidence).
 func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
 	const minFilled = .2
 	// For each column that identifies a series, estimate how many duplicate keys there would be if
@@ -338,12 +347,13 @@ func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ig
 	return s, ignored
 }
 
-// asKey adapts the definition of a feature column so that it can be a key column. A key column must
-// store different values as different numbers. It therefore cannot be an open category, which reads
-// all unlisted values as missing.
+// asKey turns the definition of a feature column into that of a key column. A key column must store
+// different values as different numbers. It therefore cannot be an open category, which reads all
+// unlisted values as missing.
 //
-// Hashes can collide, so a column of hashed ids is changed to list its ids instead. Ids that may
-// identify people are an exception: they stay hashed, and the resulting schema fails validation.
+// It cannot use hashed ids either, because hashes can collide. asKey lists such ids in the schema
+// instead, unless they may identify people. In that case they stay hashed, and the resulting schema
+// fails validation.
 func (p *profile) asKey(c schemas.Column) schemas.Column {
 	c.Key, c.Open = true, false
 	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {

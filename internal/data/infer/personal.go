@@ -20,8 +20,8 @@ const (
 	// A column with at most this many distinct values is assumed to hold classes, even if values
 	// such as "Second Class" look like people's names.
 	fewWords = 12
-	// If a column's values have at least this many characters on average, it is treated as free
-	// text rather than personal data, even if it contains addresses.
+	// A column is treated as free text if its values average at least this many characters. Such a
+	// column is not classified as personal data, even if it contains addresses.
 	sentenceRunes = 80
 )
 
@@ -43,9 +43,9 @@ func (p *profile) personalValues() string {
 	if 2*counts[commonest] > len(values) {
 		return commonest
 	}
-	// The column is classified as people's names if at least this fraction of its values look like
-	// names. The threshold is higher where false positives are likely: many places and brands
-	// contain a person's name, and many Chinese words start like a name.
+	// `enough` is the fraction of values that must look like names for the column to be classified
+	// as people's names. It is higher for columns that may hold places, brands or Chinese words,
+	// because such values often resemble names.
 	enough := .3
 	if p.header.Thing() || p.unspaced > 0 {
 		enough = .65
@@ -95,9 +95,9 @@ func (p *profile) mayBePersonal() bool {
 		(len(values) > fewWords || p.header.Name || p.header.Empty)
 }
 
-// isOpaqueKey reports whether `word` looks like a machine-generated id. If the word is frequent and
-// the column has few distinct values, it is taken to be a class instead. That exception does not
-// apply if the column's name suggests people, contact details or transactions.
+// isOpaqueKey reports whether `word` looks like a machine-generated id. A frequent word in a column
+// with few distinct values is normally assumed to be a class name, not an id. This assumption is
+// not made if the column's name suggests people, contact details or transactions.
 func (p *profile) isOpaqueKey(word string) bool {
 	const often = 20 // A value must occur in at least this many rows to count as a class.
 	h := p.header
@@ -129,9 +129,9 @@ func minFrequency(rows int) int {
 	return min(max(rows/100, 2), 5)
 }
 
-// hidePrivateValues removes the categories that occur for only one person, if some column
-// identifies the person of each row. For example, a regular customer's postcode is frequent in the
-// file but still identifies that customer.
+// hidePrivateValues removes from the draft schema the categories that occur for only one person.
+// For example, a regular customer's postcode is frequent in the file but still identifies that
+// customer. It does nothing unless some column identifies the person that each row is about.
 func (d *drafter) hidePrivateValues() {
 	var who *profile
 	for _, p := range d.columns {
@@ -160,9 +160,9 @@ func (d *drafter) hidePrivateValues() {
 		}
 		p.private = map[string]bool{}
 		for word := range first {
-			// A value is private if only one person has it. If only part of the file was sampled,
-			// the value must also occur more than once. A single occurrence is weak evidence,
-			// because the unsampled rows may have it too.
+			// A value is private if it occurs for only one person. If the sample is only part of
+			// the file, also require the value to occur in at least two rows. A single occurrence
+			// proves little, because other people may have the value in rows outside the sample.
 			p.private[word] = !shared[word] && (rows[word] > 1 || len(p.sample) == d.rows)
 		}
 		if !p.asCategory(d.rows) {
@@ -172,15 +172,15 @@ func (d *drafter) hidePrivateValues() {
 	}
 }
 
-// longNumbers reports whether an integer column looks like phone, card or account numbers: most
-// values have the same length of at least 7 digits. Real amounts of that size vary in length or are
-// round numbers.
+// longNumbers reports whether an integer column looks like phone, card or account numbers. It does
+// if most values have the same number of digits, and at least 7 of them. In contrast, large
+// quantities or prices tend to vary in length or to be round numbers.
 func (p *profile) longNumbers() bool {
 	if !p.whole || p.header.Measure {
 		return false
 	}
-	// A phone number has at least 7 digits. All numbers with 10 or more digits are counted as
-	// having the same length.
+	// `phone` is the minimum number of digits in a phone number. Numbers with more than `longest`
+	// digits are counted as having `longest` digits.
 	const phone, longest = 7, 10
 	numbers, lengths := sortedNumbers(p.sampled(schemas.Numeric)), [longest + 1]int{}
 	for _, x := range numbers {

@@ -147,7 +147,8 @@ func (c *Column) convertText(from *Column, values, into []float64) bool {
 	case form == textvalue.Hashes && c.readsHashesOf(from):
 		copy(into[:c.Length], values)
 	case form == textvalue.Text && !c.KeepsText():
-		_ = c.hash(textvalue.TextOf(values), into) // a text without words becomes missing
+		// on error (a text without words), the value stays missing
+		_ = c.hash(textvalue.TextOf(values), into)
 	case form == textvalue.Text, form == textvalue.Vector && c.Digest == from.Digest:
 		copy(into, values)
 	default:

@@ -135,9 +135,9 @@ func (d Distance) Unexplained() float64 {
 // minRows is the minimum number of rows for a meaningful estimate of the predictions' variance.
 const minRows = 10
 
-// Millionths returns d.Unexplained() in millionths, the unit that the Violation function expects.
-// It returns 0 if there are too few rows to measure the distance. Otherwise the result is at least
-// 1.
+// Millionths returns d.Unexplained() in millionths, the unit that the Violation function expects. A
+// result of 0 means that there are too few rows to measure the distance. A measured distance is
+// therefore never reported as less than 1.
 func (d Distance) Millionths() uint32 {
 	if d.rows < minRows {
 		return 0

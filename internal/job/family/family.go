@@ -59,9 +59,9 @@ type Tally interface {
 	// but must not have been used with other examples. The cache only saves time and never changes
 	// the result.
 	Contribute(params, x, y []float32, cache *Cache) ([]int32, error)
-	// ContributeFrom is like Contribute but streams the examples from a Source. The cache may be
-	// nil. Unlike in Contribute, it may have been used with other examples. Its size is limited to
-	// CacheBytes(from).
+	// ContributeFrom is like Contribute but streams the examples from a Source. Unlike Contribute,
+	// it accepts a cache that has been used with other examples. The cache may be nil, and never
+	// grows beyond CacheBytes(from).
 	ContributeFrom(params []float32, from Source, cache *Cache) ([]int32, error)
 	// Advance computes the next model from the sum of the nodes' vectors, and writes it to params.
 	// The result must be bit-identical on every processor. Advance must tolerate any sum, because

@@ -27,8 +27,9 @@ type Model struct {
 	Columns  []column
 	Residual forest `json:"Top"` // trees whose predictions are added to the release's outputs
 	Local    forest `json:"Own"` // trees that are trained from scratch on the node's rows
-	// Served holds the weights with which served predictions combine the release, the residual
-	// trees and the local trees. The weights are selected on all validation rows.
+	// Served holds the weights that are used when serving predictions. They combine the outputs of
+	// the release, the residual trees and the local trees. They are selected on all validation
+	// rows.
 	Served blend
 	// ByFold holds the weights that are used to evaluate the model on its own validation rows.
 	// Those rows are split into two folds (see Fold). The weights for each fold are selected on the
@@ -53,7 +54,7 @@ func SupportsSchema(s *schemas.Schema) bool {
 	return kind == schemas.Boolean || kind == schemas.Category || kind == schemas.Numeric
 }
 
-// SupportsModel reports whether a release can be adapted.
+// SupportsModel reports whether a personal model can be built from the release m.
 func SupportsModel(m *model.Model) bool {
 	return SupportsSchema(m.Schema) && m.External == nil && labelOf(m).outputsMatch()
 }

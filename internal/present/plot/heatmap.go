@@ -24,8 +24,8 @@ const (
 	maxHeatCellSize   = 22.0 // maximum side length of a cell
 )
 
-// SVG returns the heat map as an svg element. The lightest shade is for the lowest value, or for 0
-// if no value is negative.
+// SVG returns the heat map as an svg element. The lightest shade stands for 0. If there are
+// negative values, it stands for the lowest value instead.
 func (h Heatmap) SVG() string {
 	var b strings.Builder
 	rows, columns := len(h.Rows), len(h.Columns)

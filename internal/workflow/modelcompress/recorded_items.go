@@ -11,8 +11,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A recommender's student trains on about itemExamplesSeen examples in total, for at least
-// minItemEpochs epochs.
+// These constants set how long a recommender's student model trains. It sees about itemExamplesSeen
+// examples in total, but always trains for at least minItemEpochs epochs.
 const itemExamplesSeen, minItemEpochs = 1_000_000, 3
 
 // fromRankings plans the student variants from a recommender's recorded rankings.
@@ -144,7 +144,8 @@ type interactions struct {
 	best  []variants.TopItems
 }
 
-// check returns an error if a student could learn nothing from the rows and rankings.
+// check returns an error if the rows and the teacher's rankings are useless for training a student
+// model.
 func (e interactions) check(name string, s *schemas.Schema) error {
 	switch {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
@@ -192,9 +193,9 @@ func (e interactions) aligned(ids int) bool {
 	return n < minLabels || !varies || excess > 3*math.Sqrt(max(variance, 0))
 }
 
-// allowsRepeats reports whether the student should recommend items that a customer already has. Two
-// conditions must hold. More than a tenth of the labels must be repeat purchases, and the teacher
-// must have recommended at least one of those purchases.
+// allowsRepeats reports whether the student should recommend items that a customer already has. It
+// returns true if more than a tenth of the labels are repeat purchases, and the teacher recommended
+// at least one of those purchases.
 func (e interactions) allowsRepeats() bool {
 	labels, repeated, offered := 0, 0, false
 	for i, row := range e.rows {

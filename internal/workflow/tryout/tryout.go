@@ -27,9 +27,10 @@ import (
 type Config struct {
 	// Files lists the input files. Each file becomes a node, except that a single file is
 	// partitioned into several nodes.
-	Files   []File
-	Schema  *schemas.Schema
-	NodesBy string // column that assigns a single file's rows to nodes; random if empty
+	Files  []File
+	Schema *schemas.Schema
+	// column that assigns a single file's rows to nodes; if empty, they are assigned at random
+	NodesBy string
 	Seed    uint64
 	// Encode replaces texts by their vectors. It is required if Schema has encoders.
 	Encode func([]schemas.Row) error
@@ -80,9 +81,9 @@ type Result struct {
 	// any personalisation.
 	Gain             *Gain `json:"gain,omitempty"` // improvement over the nodes' best local models
 	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
-	// Hashed holds the results of the default model when it is trained on hashed n-grams instead of
-	// a text encoder's vectors. GainOverHashed is the best model's gain over that model. Both are
-	// set only if the schema has text encoders.
+	// `Hashed` holds the results of the default model when it reads texts as hashed n-grams instead
+	// of using a text encoder. GainOverHashed is the best model's gain over those results. Both
+	// fields are set only if the schema has text encoders.
 	Hashed         *Model `json:"hashed,omitempty"`
 	GainOverHashed *Gain  `json:"gain_over_hashed,omitempty"`
 	// Importance lists the columns that the best model relies on, most important first.
@@ -97,7 +98,7 @@ type Result struct {
 	nodePerFile     bool // each file is one node
 	lacksNodeColumn bool // the nodes' data differ, but no column identifies a row's node
 
-	englishEncoder bool // an encoder supports only English
+	englishEncoder bool // true if one of the text encoders supports only English
 }
 
 // Model holds the results for one kind of model. Metrics are measured on the test rows unless
@@ -141,7 +142,7 @@ type Node struct {
 	Rows      int     `json:"rows"` // number of training rows
 	TestRows  int     `json:"test_rows"`
 	Federated Metrics `json:"federated"`
-	// metrics of the node's local model of the same kind as the federated model
+	// metrics of the same kind of model as the federated one, but trained only on this node's rows
 	Local Metrics `json:"alone"`
 	// BestLocal holds the metrics of the node's best local model, which BestLocalModel names.
 	BestLocal      Metrics `json:"best_alone"`
@@ -204,8 +205,8 @@ func (m *Model) ImprovedNodes() string {
 
 func (m *Model) countImproved() (improved, evaluated int) {
 	for _, n := range m.Nodes {
-		// With very few test rows, the federated and local models often tie exactly. Do not count a
-		// node as evaluated if it has such a tie and too few rows for a confidence interval.
+		// Skip a node if its federated and local models tie exactly and it has too few test rows
+		// for a confidence interval. Such ties are common with very few rows.
 		if n.Gain != nil && (n.Gain.Value != 0 || n.Gain.Low != nil) {
 			evaluated++
 		}

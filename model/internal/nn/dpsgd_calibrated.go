@@ -32,8 +32,8 @@ import (
 // while the noise stays the same.
 
 const (
-	// offsetSlope is the fraction of the clipping norm that goes to the output bias (the offset)
-	// when the residual is one standard deviation of the label.
+	// offsetSlope scales the gradient of the output bias (the offset). A residual of one standard
+	// deviation of the label gives a gradient of offsetSlope times the clipping norm.
 	offsetSlope = .1
 	// maxOffsetShare is the largest fraction of the clipping norm that the gradient of the output
 	// bias may use. Residuals of up to 9.5 standard deviations are therefore not clipped, and the
@@ -56,9 +56,10 @@ type biasOffset struct {
 	clip  float64 // maximum gradient norm of one example or user, over all parameters
 	sum   float64
 
-	// `seen` counts the examples processed so far in the current privacy unit (one example or one
-	// user). It is reset to 0 after the unit's last example. The fields below also refer to this
-	// unit.
+	// The fields below describe the current privacy unit (one example or one user).
+	//
+	// `seen` counts the unit's examples that have been processed so far. It is reset to 0 after the
+	// last one.
 	seen     int
 	residual float64 // residual is the sum of output minus target over the examples processed so far.
 	// reserved is the fraction of the clipping norm that is set aside for the output bias.
@@ -196,9 +197,10 @@ func argmin(logits []float32) float32 {
 	return float32(max(slices.Index(logits, slices.Min(logits)), 0))
 }
 
-// setUnitWeights calibrates examples [from, to) of the current chunk before they are clipped; see
-// Private.Calibrated. They must belong to one privacy unit (an example or a user). `examples` is
-// the total number of examples in that unit.
+// setUnitWeights prepares the gradients of one privacy unit (an example or a user) for unbiased
+// clipping; see Private.Calibrated. It handles the current chunk's examples in the index range
+// [from, to), which must all belong to that unit. `examples` is the unit's total number of
+// examples.
 //
 // For regression, it divides the clipping norm between the output bias and the other parameters.
 // For classification, it scales each layer's output gradients.
@@ -225,7 +227,8 @@ func (c *clipper) takeOffset(n int) {
 	}
 }
 
-// residual returns the sum of the residuals of examples [from, to) of the chunk.
+// residual returns the sum of the residuals (output minus target) of the current chunk's examples
+// in the index range [from, to).
 func (c *clipper) residual(from, to int) (sum float64) {
 	for _, r := range c.residuals[from:to] {
 		sum += r

@@ -57,8 +57,8 @@ func (w intervalObjective) base(all []gradSums, leaf []float64) {
 	}
 }
 
-// step computes the leaf values. Each end of the interval moves by the same amount as the predicted
-// value, plus that end's own Newton step at half the learning rate.
+// step computes the leaf values. Each end of the prediction interval first moves by the same amount
+// as the predicted value. It then takes its own Newton step, at half the learning rate.
 func (w intervalObjective) step(leaf []float64, rate float64) {
 	w.Squared.step(leaf, rate)
 	for k, deviation := range w.deviations {
@@ -67,11 +67,11 @@ func (w intervalObjective) step(leaf []float64, rate float64) {
 }
 
 // calibrate adjusts a leaf so that the held-out calibration rows determine the overall width of the
-// prediction interval. For each end of the interval, a leaf's Newton step includes the root's step.
-// calibrate replaces the root's step with one computed from the calibration rows, or from all rows
-// if none are held out.
+// prediction interval. For each end of the interval, it subtracts the root's Newton step from the
+// leaf's step. It then adds a step that is computed from the calibration rows, or from all rows if
+// none are held out.
 //
-// The replacement step is scaled up, so that the interval converges before early stopping ends the
+// The added step is scaled up, so that the interval converges before early stopping ends the
 // training.
 func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate float64) {
 	for k := 1; k < len(leaf); k++ {
@@ -86,14 +86,16 @@ func (intervalObjective) calibrate(leaf, root []float64, held []gradSums, rate f
 // calibrator is implemented by objectives that calibrate their predictions on held-out rows. The
 // trees are not fitted to those rows.
 type calibrator interface {
-	// calibrate adjusts the Newton steps of a leaf, given the root's steps and the gradient sums of
-	// the calibration rows.
+	// calibrate adjusts a leaf's Newton steps to fit the held-out calibration rows. `root` holds
+	// the Newton steps of the tree's root, and `held` holds the gradient sums of the calibration
+	// rows.
 	calibrate(leaf, root []float64, held []gradSums, rate float64)
 }
 
-// maxDistinctWithoutHoldOut decides whether rows are held out for calibration. None are held out if
-// the model's inputs allow at most this many distinct rows. Identical rows are always held out
-// together, so with few distinct rows, holding some out would bias the predictions.
+// maxDistinctWithoutHoldOut is a threshold on the number of distinct rows that the model's binned
+// inputs can represent. Up to this number, no rows are held out for calibration. Identical rows are
+// always held out together, so holding out some of only a few distinct rows would bias the
+// predictions.
 const maxDistinctWithoutHoldOut = 1 << 12
 
 func (e *Ensemble) hasFewDistinctRows() bool {

@@ -13,8 +13,8 @@ package trees
 type split struct {
 	input int
 	// rightEighths is the fraction of the training rows that went to the right child, in eighths,
-	// rounded down. If a row's input is not a valid bin, prediction averages both children and uses
-	// this fraction as the right child's weight.
+	// rounded down. It is used for a row whose input is not a valid bin. The prediction for such a
+	// row is a weighted average of both children, and this fraction is the right child's weight.
 	rightEighths int
 	threshold    int // the last bin that goes left
 	missingRight bool
@@ -44,8 +44,8 @@ func (s *split) goesRight(bin int) bool {
 // has returns 1 if bin is in the split's set, and 0 otherwise.
 func (s *split) has(bin uint) int { return wordAt(s.set[bin/wordBits]) >> (bin % wordBits) & 1 }
 
-// decode returns the split that code represents. For an invalid code, it returns a split that sends
-// all rows left. The input of the returned split always has bins.
+// decode returns the split that `code` represents. For an invalid code, it returns a split that
+// sends all rows left. In either case, the split refers to a model input that has bins.
 func (m *paramView) decode(code float32) split {
 	var rest []float32
 	if at := wordAt(-code); at > 0 && at <= len(m.sets) {

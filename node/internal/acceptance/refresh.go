@@ -191,8 +191,8 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 	}
 	was := known.String() + known.NotEvaluated
 	note(&known)
-	// Save the result to disk only if its text in the node's status has changed. Most evaluations
-	// change the metrics too little for that.
+	// Save the result to disk only if the text shown in the node's status has changed. Most
+	// evaluations change the metrics too little to alter that text.
 	if known.String()+why != was {
 		e.updateResult(name, note)
 	}

@@ -32,8 +32,8 @@ func AccountKey(job *choirv1.JobSpec) string {
 }
 
 // account returns the ledger's record of what a job has spent, and reports whether that record
-// exists. If this node's rows were restored from a lost machine, the rounds in which that machine
-// participated also count as spent. They are known from the audit log.
+// exists. This node's rows may have been restored from a lost machine. In that case the result also
+// counts that machine's rounds, as recorded in the audit log.
 func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	a, entered = b.Jobs[AccountKey(j.Spec)]
 	if logged, ok := b.Succession.Logged[j.Spec.Name]; ok {
@@ -42,8 +42,8 @@ func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	return a, entered
 }
 
-// charges returns the two privacy costs of a job on the given day: the one-time cost of its noised
-// statistics (entry), and the cost of one training round.
+// charges returns the two privacy costs of a job on the given day. `entry` is the one-time cost of
+// the job's noised statistics, and `round` is the cost of one training round.
 func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	entry.price, round.price = costs(j.Policy, j.Privacy)
 	a, entered := l.current().account(j)
@@ -70,9 +70,9 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 	if !entered {
 		_, round := l.charges(j, today)
 		round.price = round.remaining
-		// In a recurring job with a window, existing rows leave the window sooner than new rows,
-		// and so cost less. Rows that arrive tomorrow incur the job's full cost, so check the
-		// budget of those rows.
+		// For a recurring job with a window, check the budget of the rows that will arrive
+		// tomorrow. They incur the job's full cost. Existing rows cost less, because they leave the
+		// window sooner.
 		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 {
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
@@ -96,8 +96,8 @@ func (l *Ledger) Enter(
 		return a.NoisedStats, false, nil
 	}
 	c, _ := l.charges(j, day)
-	// The job's window moves every day, so it may now cover other days than when Admit accepted the
-	// job. Check the budget again.
+	// Check the budget again. The job's window of recent days may have moved since Admit accepted
+	// the job.
 	if j.Privacy.Window > 0 {
 		if l.current().Succession.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
 			return a.NoisedStats, false, errEnteredElsewhere
@@ -123,9 +123,9 @@ const windowHint = "the node resumes when the days whose budget is exhausted hav
 	"job's window"
 
 // CheckRound returns an error if training another round on the given day would exceed the epsilon
-// of the node's policy or of the job.
+// limit of the node's policy or of the job.
 //
-// It skips the check for a job without a window that the node has not started yet, because Admit
+// If the job has no window and the node has not started it yet, CheckRound returns nil. Admit
 // checks the whole cost of such a job.
 func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 	p := j.Privacy

@@ -37,7 +37,8 @@ type Ledger struct {
 	// SentPlain returns the most recent jobs to which the node has sent updates without noise. It
 	// may be nil.
 	SentPlain func() []string
-	// AnsweredQueries returns those jobs from SentPlain() that are queries. This field may be nil.
+	// AnsweredQueries is like SentPlain, but returns only the jobs that are queries. This field may
+	// be nil.
 	AnsweredQueries func() []string
 
 	file           sealedfile.Mirrored
@@ -55,12 +56,12 @@ type ledgerState struct {
 	// Spent is the privacy cost charged to all rows, assuming the worst case that no other node
 	// adds its share of the noise.
 	Spent dp.Price `json:"spent"`
-	// Honest is like Spent, but assumes that pinned peers add their share of the noise. If that
-	// gives the same cost as Spent, Honest is stored as zero.
+	// `Honest` is like `Spent`, but assumes that pinned peers add their share of the noise. It is
+	// stored as zero if it would equal `Spent`.
 	Honest dp.Price `json:"honest,omitzero"`
-	// `Days` and `HonestDays` record the privacy cost of jobs that read only recent days (a
-	// window). This cost is charged only to the rows of those days, on top of `Spent` and `Honest`
-	// respectively. The `Base` field of both accounts is unused.
+	// `Days` records the privacy cost of jobs that read only a window of recent days. This cost
+	// applies only to the rows of those days, and is in addition to `Spent`. `HonestDays` is the
+	// corresponding addition to `Honest`. Neither account uses its `Base` field.
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
 	Jobs       map[string]JobAccount `json:"jobs"` // each job's spending, keyed by AccountKey
@@ -168,8 +169,9 @@ var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 // checkJoinable returns an error if the node may not join a private job because it has retired,
 // restored a backup or lost its ledger.
 //
-// For a job that reads only recent days (a window), only retirement is checked here. A restore
-// blocks the budget of older rows only (see Hold), and such a job might not read those rows.
+// If the job reads only a window of recent days, a node that has not retired always passes this
+// check. A restore blocks only the budget of older rows (see Hold), which such a job might not
+// read.
 func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) error {
 	switch {
 	case p.Window > 0 && b.Succession.Successor == "":

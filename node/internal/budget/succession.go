@@ -53,8 +53,8 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 		switch e := &b.Succession; {
 		case successor == "" || successor == k.Node:
 			return errors.New("the successor must have a name that differs from this node's")
-		// A node that has lost its ledger must not retire. Its successor would accept the
-		// incomplete ledger as the full record of what the rows have spent.
+		// A node that has lost its ledger must not retire. Its successor would treat the incomplete
+		// ledger as a full record of the privacy budget spent on the rows.
 		case e.loss() != nil:
 			return e.loss()
 		case e.Successor == "":
@@ -96,9 +96,9 @@ func (k *Succession) Keep() error {
 		for i := range e.Holds {
 			e.Holds[i].Claim, e.Holds[i].Refused = nil, ""
 		}
-		// If the ledger already has a Hold for this node itself, the ledger may have been lost or
-		// be outdated. In that case, do not tell the next node that the ledger is complete
-		// (Hold.Kept).
+		// Hold.Kept tells the next node that the ledger is complete. Do not set it if the ledger
+		// already has a Hold for this node without that flag, because the ledger may then be
+		// outdated or may have been lost.
 		own := findHold(e.Holds, k.public())
 		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.isProtected(*b),
 			Kept: own < 0 || e.Holds[own].Kept})
@@ -155,8 +155,8 @@ func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
 }
 
 // claim queues r, a request for the coordinators to unblock the privacy budget of restored rows.
-// `key` identifies the node that the rows came from. The request is stored in that node's Hold, and
-// the Run method sends it later. If the node has no Hold, claim does nothing.
+// `key` is the public key of the node that the rows came from. claim stores the request in the Hold
+// with that key, and does nothing if there is none. The Run method sends the request later.
 func (k *Succession) claim(b *Snapshot, key []byte, r *audit.Succeeded) {
 	if i := findHold(b.Succession.Holds, key); i >= 0 {
 		h := b.Succession.Holds[i]
@@ -176,9 +176,9 @@ func (k *Succession) TakeFinal(final []byte) error {
 			key := s.Key
 			if findHold(b.Succession.Holds, key) < 0 && findHold(b.Succession.Lifted, key) < 0 {
 				key = nil
-				// None of the restored backups is known to come from the node that signed this
-				// final ledger. Accept the ledger anyway if a backup of unknown origin was
-				// restored.
+				// No restored backup is known to come from the node that signed this final ledger.
+				// However, a backup of unknown origin may have come from that node. Reject the
+				// ledger only if there is no such backup.
 				if findHold(b.Succession.Holds, nil) < 0 {
 					return fmt.Errorf("this node has not restored any backup that was made with the key of "+
 						"node %.64q",
@@ -196,10 +196,10 @@ func (k *Succession) TakeFinal(final []byte) error {
 	return nil
 }
 
-// TrustLog asks the coordinators to unblock the privacy budget of restored rows. The node accepts
-// the audit log's record of how much of that budget has been spent. `from` names the node that the
-// rows came from; empty means all nodes. The name is required if a backup does not record which
-// node made it.
+// TrustLog asks the coordinators to unblock the privacy budget of restored rows. It relies on the
+// audit log to determine how much of that budget has been spent. `from` names the node that the
+// rows came from. If it is empty, the request covers all restored rows. It must not be empty if a
+// backup does not record which node made it.
 func (k *Succession) TrustLog(from string) error {
 	return k.change(func(b *Snapshot) error {
 		holds := b.Succession.Holds
@@ -224,8 +224,8 @@ func (k *Succession) TrustLog(from string) error {
 	})
 }
 
-// change edits the ledger through k.Change. The edit may add a request for the coordinators, so
-// change then wakes the Run method, which sends such requests.
+// change calls k.Change to edit the ledger, and then wakes the Run method. Run sends the
+// coordinators any request that the edit has queued.
 func (k *Succession) change(edit func(*Snapshot) error) error {
 	err := k.Change(edit)
 	select {

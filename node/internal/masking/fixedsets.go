@@ -16,17 +16,18 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A node's evaluations and statistics change little from round to round. If they were included in
-// two sums over different nodes, the difference between the sums could reveal them. Throughout a
-// job, including all of its runs, they are therefore always summed with those of the same nodes.
-// These nodes are called a fixed set. The node records its fixed set before the first such sum can
-// be unmasked. It accepts a different set only with proof from the audit log that an operator has
-// regrouped the job.
+// A node's evaluations and statistics change little from round to round. If these values were
+// included in two sums over different nodes, subtracting the sums could reveal them. Each node
+// therefore belongs to a fixed set of nodes whose values are always summed together, in all runs of
+// a job.
+//
+// The node records its fixed set before any sum over that set can be unmasked. It accepts a
+// different set only if the audit log proves that an operator has regrouped the job.
 
-// metricsSumID returns the identifier (sumID.content) of the sums of a job's evaluations and
-// statistics. It depends only on `grouping`, the number of the assignment of nodes to fixed sets.
-// Identifiers for different groupings differ only in their last 8 bytes. Older jobs that train
-// trees have fixed sets without a number; these count as grouping 1.
+// metricsSumID returns the identifier (sumID.content) for the sums of a job's evaluations and
+// statistics. `grouping` is a number that identifies the assignment of nodes to fixed sets. It
+// affects only the last 8 bytes of the identifier. Older jobs that train trees do not number their
+// assignment, and are treated as grouping 1.
 func metricsSumID(grouping uint64) [32]byte {
 	var w canon.Writer
 	w.String("all rounds")
@@ -55,10 +56,13 @@ func digestOf(nodes []ed25519.PublicKey) [32]byte {
 var errOtherSet = &RepeatedSumError{"the node has already helped to unmask a sum of these " +
 	"values for another set of nodes"}
 
-// allowsSum returns an error if the node has already contributed the same values to a sum over
-// different nodes. Subtracting the two sums could reveal those values. It also returns an error if
-// s uses the job's initial fixed sets, but the node has only ever used sets from after a
-// regrouping.
+// allowsSum returns an error if the node must not contribute to the sum s. There are two such
+// cases:
+//
+//   - The node has already contributed the same values to a sum over different nodes. Subtracting
+//     the two sums could reveal those values.
+//   - The sum uses the job's initial fixed sets, but the node has only ever used sets that were
+//     assigned by a later regrouping.
 func (u unmaskHistory) allowsSum(s sumID) error {
 	i := slices.IndexFunc(u.sums, func(o sumID) bool { return o.content == s.content })
 	if i >= 0 && u.sums[i] != s || i < 0 && s.content == metricsSumID(1) && u.hasSet() {
@@ -69,9 +73,9 @@ func (u unmaskHistory) allowsSum(s sumID) error {
 
 func (u unmaskHistory) hasSet() bool { return slices.ContainsFunc(u.sums, sumID.isSet) }
 
-// Grouping returns a number that identifies which assignment of nodes to fixed sets a task uses. It
-// returns 0 if the job has no fixed sets. If the node has ever recorded a fixed set for the job,
-// Grouping returns either a positive number or an error.
+// Grouping returns a number that identifies how a task assigns nodes to fixed sets. It returns 0 if
+// the job has no fixed sets. Once the node has recorded a fixed set for the job, Grouping never
+// returns 0 without an error.
 func (all *Sessions) Grouping(ctx context.Context, t *choirv1.Task) (uint64, error) {
 	u, err := all.deps.Records.history(t.Key.Job)
 	switch {
@@ -141,9 +145,9 @@ func (s *session) ownSet(j groupState, w *Work) secagg.Set {
 	return j.set
 }
 
-// withRegroupHint adds a hint to err that suggests "choir job regroup", if moving the node to a
-// different fixed set could resolve the error. It adds no hint if the error is that the node's
-// weight is too large a fraction of the sum, because regrouping does not change weights.
+// withRegroupHint adds the suggestion to run "choir job regroup" to err, if a different fixed set
+// could resolve the error. For example, it adds nothing if the node's weight is too large a
+// fraction of the sum, because regrouping does not change weights.
 func withRegroupHint(err error, job string) error {
 	if errors.Is(err, errOtherSet) || errors.Is(err, secagg.ErrDemand) {
 		return fmt.Errorf("%w; an operator can run choir job regroup %s", err, job)

@@ -19,10 +19,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// A release does not contain its text encoders. It contains only the layers that follow them, and
-// refers to each encoder by digest. The node downloads missing encoders in the background. The
-// installation of the release waits for that download, and other releases can be installed in the
-// meantime.
+// A release refers to its text encoders by digest, and does not contain them. It contains only the
+// layers that process the encoders' output. The node downloads missing encoders in the background,
+// and installs the release when they have arrived. Other releases can be installed in the meantime.
 
 // awaitCheckInterval is how often the Follower checks whether a release that is waiting for its
 // text encoders can be installed.
@@ -120,9 +119,9 @@ func (f *Follower) testEncoders(m *model.Model) error {
 // keepEncoders tells the encoder cache to keep the text encoders that release m needs. If `alone`
 // is false, the cache also keeps the encoders of the model's earlier releases.
 //
-// Callers pass false if the choice between the old and the new release depends on protected rows.
-// Keeping both releases' encoders prevents memory usage or a later download from revealing that
-// choice.
+// Callers pass false if the node uses protected rows to decide whether to serve the old or the new
+// release. If only one release's encoders were kept, memory usage or a later download could reveal
+// that decision.
 func (f *Follower) keepEncoders(m *model.Model, alone bool) {
 	k, digests := f.Trainer.Encoders, encodercache.Digests(m.Schema)
 	if k == nil {
@@ -147,10 +146,11 @@ func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	return err
 }
 
-// pruneEncoders tells the encoder cache which text encoders are no longer needed. It withdraws:
+// pruneEncoders tells the encoder cache which text encoders are no longer needed. It cancels the
+// node's requests for the encoders of:
 //
-//   - the requests for new releases that have been installed or permanently rejected;
-//   - the requests for models that the node does not serve or has no release of.
+//   - new releases that have since been installed or permanently rejected;
+//   - models that the node does not serve, or for which it has no release.
 func (f *Follower) pruneEncoders() {
 	k := f.Trainer.Encoders
 	if k == nil {

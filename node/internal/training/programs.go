@@ -123,8 +123,8 @@ func (p Programs) describeUser() string {
 var ErrNoTrainer = refusal.New(
 	"the model is external, but the node's configuration has no trainer", reasons.NoTrainer)
 
-// session opens a session for an external model in the trainer program p. It also loads the model's
-// personal tensors, which stay on this node, into the session.
+// session opens a session for an external model in the trainer program p. It also gives the session
+// the model's personal tensors, which are the parameters that never leave this node.
 func (w *Trainer) session(
 	p *outside.Program, m *model.Model, round uint64,
 ) (*outside.Session, error) {

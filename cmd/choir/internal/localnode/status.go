@@ -61,9 +61,9 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 const wrongNodeHint = "check that this is the right node: pass its configuration with --config, " +
 	"or enrol a new node with choir node --join-file"
 
-// notEnrolledError adds a hint to the error that a node is not enrolled. The node may in fact be
-// running and still trying to reach a coordinator. Such a node has no control socket yet, so this
-// function checks for it at the node's health address, if there is one.
+// notEnrolledError adds a hint to err, which reports that a node is not enrolled. The node may be
+// running and still waiting for a coordinator to enrol it. Such a node has no control socket yet,
+// so notEnrolledError tries to detect it through its health check address.
 func notEnrolledError(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
 	probeErr := daemon.AliveFlag{}.Probe(ctx, silent, "node "+file.Name, file.Health)

@@ -44,8 +44,9 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 }
 
 // warnOfClassOrder warns if the schema may list the classes in a different order than an XGBoost or
-// LightGBM model does. The order cannot be checked, because these model files store no class names.
-// Reference predictions from the original model help only if they include class names.
+// LightGBM model does. These model files store no class names, so the order cannot be checked. Even
+// a comparison with the original model's predictions checks the order only if those predictions
+// name their classes.
 func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
 	const unnamed = "warning: the model file has no class names, so choir cannot check the class " +
 		"order (scikit-learn sorts classes); "

@@ -18,18 +18,19 @@ type flaggedCell struct {
 // never calculated. The signs are collected over the whole column because a single cell proves
 // nothing: an id may really end in 0, and a formula may really evaluate to 0.
 type cellFlags struct {
-	// `shows` is the minimum precision of the program that wrote the file, judging by the column's
-	// numbers.
+	// This field holds the lowest precision that the program that wrote the file can have had,
+	// judging by the column's numbers.
 	shows grid.Precision
-	// lostAt[p] is the first line whose number would have lost digits if the file was written by a
-	// program with precision p.
+	// lostAt is indexed by precision. Suppose that the file was written by a program with precision
+	// p. Then lostAt[p] is the first line with a number that has lost digits.
 	lostAt     [grid.All + 1]firstLine
 	calculated bool      // true if any formula has a calculated result
 	empty      firstLine // first line with a formula that has no saved result
 	zero       firstLine // first line with a formula whose result is a placeholder 0
 }
 
-// firstLine is the lowest line number passed to observe, or 0 if there is none.
+// firstLine tracks the lowest of the line numbers passed to its observe method. It is 0 until a
+// line has been observed.
 type firstLine int
 
 func (f *firstLine) observe(line int) {
@@ -82,8 +83,8 @@ func (t *Table) flagsOf(field int) cellFlags {
 	return t.typed.flags[field]
 }
 
-// roundedNumber returns the first line with a number that has lost its last digits, or 0. Call it
-// after the last row.
+// roundedNumber returns the first line on which a number has lost its last digits. It returns 0 if
+// there is no such line. Call it after the last row has been read.
 func (m cellFlags) roundedNumber() int {
 	var first firstLine
 	for _, line := range m.lostAt[m.shows:] {
@@ -92,8 +93,8 @@ func (m cellFlags) roundedNumber() int {
 	return int(first)
 }
 
-// uncalculated returns a line with a formula that was never calculated, or 0. Call it after the
-// last row.
+// uncalculated returns the number of a line whose formula was never calculated. It returns 0 if
+// there is no such line. Call it after the last row has been read.
 func (m cellFlags) uncalculated() int {
 	if m.empty != 0 || m.calculated {
 		return int(m.empty)
@@ -112,8 +113,8 @@ func (t *Table) warnOfFormulas() {
 	}
 }
 
-// ReportRounded passes the evidence that a field's numbers were rounded to the column validator c.
-// Call it after the last row.
+// ReportRounded tells the column validator c whether the numbers in a field appear to have been
+// rounded. Call it after the last row has been read.
 func (t *Table) ReportRounded(field int, c *validate.Column) {
 	m := t.flagsOf(field)
 	c.Rounded(m.roundedNumber(), m.lostAt[grid.All] != 0)

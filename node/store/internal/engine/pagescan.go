@@ -328,8 +328,8 @@ func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 		if bytes.Equal(key, metaLayout) || flipped {
 			s.layout = cmp.Or(s.layout, text)
 			// The scan may find two different format versions, because a damaged header can make an
-			// outdated free page appear to be in use. Prefer the version that requires a journal
-			// file, so that an error is reported if that file is missing.
+			// outdated free page appear to be in use. If one version requires a journal file,
+			// prefer it. A missing journal file is then reported as an error.
 			if s.fixesBits && s.layout == layout && text == journalLayout {
 				s.layout = text
 			}

@@ -20,8 +20,8 @@ type stagedRows struct {
 	batch  engine.Rows
 
 	read int // number of rows read, including expired and blocked rows
-	// admitted has one bit per row read. The bit is set if the row was kept, because it was neither
-	// expired nor blocked by a tombstone.
+	// This bit set has one bit per row read. A row's bit is set if the row was kept, and clear if
+	// it had expired or was blocked by a tombstone.
 	admitted []uint64
 }
 

@@ -18,9 +18,9 @@ func (im *Importer) fileValidator() *validate.Review {
 	return review
 }
 
-// withoutTotals handles a file without valid rows. If every skipped row is a summary row, such as a
-// "Total" line, it returns a result with no skipped rows, so that the file is treated as empty. An
-// export for a day without data may still contain such a line.
+// withoutTotals is called for a file without valid rows. An export for a day without data may still
+// contain a summary row, such as a "Total" line. If all skipped rows are summary rows,
+// withoutTotals resets the count of skipped rows, so that the file is treated as empty.
 func (src *Source) withoutTotals(skipped validate.Skipped) validate.Skipped {
 	if review := src.CSV.Review; review != nil && review.Totals == skipped.Rows {
 		skipped.Rows, skipped.First = 0, nil
@@ -58,9 +58,9 @@ func (f *fileWriter) validateMerged(done *Imported) (err error) {
 	return err
 }
 
-// batchHistory caches the statistics of stored rows with which new batches are compared during
-// validation. Adding a single row therefore does not need to read stored rows. The cache is kept
-// only in memory, and any erasure clears it.
+// batchHistory caches statistics of a table's stored rows. Validation compares each new batch with
+// these statistics, and so need not read the stored rows every time. The cache is kept only in
+// memory, and any erasure clears it.
 type batchHistory struct {
 	mu   sync.Mutex
 	past map[string]*validate.History
@@ -94,8 +94,8 @@ func (im *Importer) batchValidator() *validate.Review {
 	return &validate.Review{Past: m.past, Recent: m.recent}
 }
 
-// invalidate makes the validation of the next batch reload the cached statistics from the stored
-// rows.
+// invalidate marks the cached statistics as outdated. They are reloaded from the stored rows when
+// the next batch is validated.
 func (m *batchHistory) invalidate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

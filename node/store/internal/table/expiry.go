@@ -108,8 +108,8 @@ type ExpiryState struct {
 }
 
 // SaveExpiry saves the clock state and the delayed deletions in the expiry file. If no table has a
-// retention period, it removes the file instead. Otherwise the saved time would become stale, and
-// the clock would seem to have jumped when a retention period is set again.
+// retention period, it removes the file instead. A leftover file would hold a stale time, and the
+// clock would seem to have jumped when a retention period is set again.
 func (p *Policy) SaveExpiry(state *ExpiryState) error {
 	p.expiry.Store(state)
 	if state.Clock == (forget.Clock{}) {
@@ -122,8 +122,8 @@ func (p *Policy) SaveExpiry(state *ExpiryState) error {
 	return p.write(ExpiryFileName, plain)
 }
 
-// Hold returns the delay, if any, that keeps a table's expired rows from being destroyed. The
-// result is from the last expiry check.
+// Hold reports whether the destruction of a table's expired rows is being delayed, as of the last
+// expiry check. It returns the zero value if there is no delay.
 func (p *Policy) Hold(table string) forget.Hold { return p.expiry.Load().Holds[table] }
 
 // ClockLost reports whether Load found no intact copy of the expiry state. That state includes the

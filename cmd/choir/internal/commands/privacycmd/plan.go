@@ -50,8 +50,8 @@ type plannedRun struct {
 	NoiseMultiplier float64            `json:"noise_multiplier"`
 	Figures         map[string]float64 `json:"figures"` // nil if training diverged
 	Decides         string             `json:"-"`
-	// `Alone` is the epsilon that holds even if no other node is honest. It is set only if each
-	// node adds just a share of the privacy noise.
+	// `Alone` is the epsilon that is guaranteed even if no other node adds its share of the privacy
+	// noise. It is set only for jobs in which the nodes share the task of adding noise.
 	Alone float64 `json:"epsilon_without_honest_peers,omitempty"`
 }
 
@@ -103,8 +103,8 @@ func (c *planCommand) experimentOfJob(
 	}
 	named := file.AsWritten()
 	if named.HasDefaultSettings() && named.Recommend == "" {
-		// The job file does not specify training settings, and their defaults depend on epsilon.
-		// Undo the defaults that were filled in, so that each simulated run picks its own.
+		// The job file has no training settings, so defaults were filled in for the job's epsilon.
+		// Remove them, so that each simulated run gets the defaults for its own epsilon.
 		d.Settings, d.Rounds = named.Settings, named.Rounds
 	}
 	d.Strategy = named.Strategy

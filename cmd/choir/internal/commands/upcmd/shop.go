@@ -55,8 +55,8 @@ func (d *deployment) runningShops() []*shop {
 	return slices.DeleteFunc(slices.Clone(d.shops), func(s *shop) bool { return !s.isRunning() })
 }
 
-// checkAnyRunning returns an error if no local node is running and no other machine needs the
-// coordinator.
+// checkAnyRunning returns an error if no local node is running. The exception is a federation that
+// has been opened to other machines, whose nodes may still need the coordinator.
 func (d *deployment) checkAnyRunning() error {
 	if len(d.runningShops()) > 0 || d.state.Opened {
 		return nil
