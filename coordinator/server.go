@@ -113,9 +113,9 @@ func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error
 	return nil
 }
 
-// mayBeUnapplied reports whether it is too early to reject id as unknown. That is the case for a
-// node or an officer while this coordinator is still replaying the Raft log after startup, because
-// the state may not list them yet.
+// mayBeUnapplied reports whether the caller `id` may be valid even if the replicated state does not
+// list it yet. This can happen to a node or an officer while this coordinator is still replaying
+// the Raft log after startup.
 func (c *Coordinator) mayBeUnapplied(id seal.Identity) bool {
 	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) &&
 		c.freshness.firstFreshState() == nil

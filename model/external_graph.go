@@ -18,8 +18,8 @@ import (
 // does not include a custom predictor function.
 const graphParityProperty = "choir.answers"
 
-// fromGraph imports the trainer's ONNX graph. The resulting network has the job's features as
-// inputs and the job's outputs as outputs.
+// fromGraph converts the trainer's ONNX graph to a network. The network reads the job's features
+// and produces the outputs that the job expects.
 func (m trainerFormat) fromGraph() (*Network, []float32, error) {
 	if m.Schema == nil {
 		return nil, nil, errors.New("the model has no schema")

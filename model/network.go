@@ -97,7 +97,8 @@ func (n *Network) FLOPs() int64 {
 	return sum
 }
 
-// Bytes returns the size of the parameters in bytes, as float32 and with int8 weights.
+// Bytes returns the size of the parameters in bytes. The first result is for float32 weights, and
+// the second is for int8 weights.
 func (n *Network) Bytes() (float, int8 int) { return n.compiled.Tensors.Bytes() }
 
 // Init fills params with random initial values derived from the seed. The result is bit-identical

@@ -32,9 +32,9 @@ func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	return a
 }
 
-// checkTrees returns an error if the architecture still has the name "trees" or any tree setting.
-// withTrees clears these when it converts them to a layer, so their presence means that the
-// conversion failed. The error explains why.
+// checkTrees explains why withTrees could not convert the architecture to a layer of trees. A
+// successful conversion clears the name "trees" and all tree settings, so checkTrees returns an
+// error if any of them is still set.
 func (a Architecture) checkTrees() error {
 	switch {
 	case a.Name != TreesName && (a.Trees != 0 || a.Depth != 0 || a.Bins != 0 || a.Rate != 0):

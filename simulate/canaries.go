@@ -74,8 +74,8 @@ func AuditCanaries(
 // enough for the canary's gradient to be clipped. Training on a canary therefore changes almost
 // nothing but that feature's weight.
 func canarySet(canaries int, seed uint64) (set datasets.Set, has []bool) {
-	// The set also contains this many examples with label 0, whose features are all zero. The
-	// canaries have label 1.
+	// `others` is the number of filler examples in the training set. They have label 0 and all-zero
+	// features, whereas the canaries have label 1.
 	const others = 200
 	set = datasets.Set{X: make([]float32, others*canaries), Y: make([]float32, others),
 		Input: []int{canaries}, Targets: 1, Classes: 1}

@@ -9,9 +9,11 @@ import (
 	"choir.example/model"
 )
 
-// Resolve returns the experiment with the defaults that Run would apply. An experiment on tabular
-// data gets the same defaults as a job if it omits the keys "architecture", "local", "strategy" and
-// "recommend". If the defaults depend on the data, Resolve reads the data with cfg's loader.
+// Resolve returns the experiment with the defaults that Run would apply. If the defaults depend on
+// the data, Resolve reads the data with cfg's loader.
+//
+// An experiment on tabular data may omit the settings "architecture", "local", "strategy" and
+// "recommend". It then gets the same defaults as a job.
 func Resolve(x Experiment, cfg RunConfig) (Experiment, error) {
 	t := newEmptyTrial(x, cfg)
 	err := t.exp.check()
@@ -34,9 +36,10 @@ func (x *Experiment) infersArchitecture() bool {
 	return reflect.DeepEqual(x.Architecture, model.Architecture{}) && x.Recommend == ""
 }
 
-// applyDefaults fills in the experiment's default settings. Snapshots and run directories identify
-// an experiment by its settings, so only the defaults that the experiment needs are filled in. The
-// exception is "personalise: true", which is not part of that identity.
+// applyDefaults fills in the default settings that the experiment needs. It leaves other settings
+// empty, because snapshots and run directories identify an experiment by its settings. The default
+// "personalise: true" does not affect that identity, so it may be filled in even if it is not
+// needed.
 func (t *trial) applyDefaults() (err error) {
 	x := t.exp
 	var schema *schemas.Schema

@@ -64,8 +64,8 @@ func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.
 }
 
 // verifiedNote returns the footnote that explains the "(verified)" label on the page, or "" if no
-// node has that label. A node gets the label if it reports only the release whose files it has
-// verified, and not the release that it serves.
+// node has that label. The label marks a node that reports which release it has verified, but does
+// not reveal which release it serves.
 func verifiedNote(nodes []*choirv1.NodeStatus) string {
 	for _, n := range nodes {
 		if slices.ContainsFunc(n.Uptake, (*choirv1.Uptake).GetVerifiedOnly) {

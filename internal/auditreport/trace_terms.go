@@ -26,8 +26,8 @@ type Decision struct {
 	Time    time.Time `json:"time"`
 	Reason  string    `json:"reason,omitempty"`
 	Until   string    `json:"until,omitempty"` // last day on which an approval is valid
-	// Later is true if the officer made the decision after all the traced rounds. If a release is
-	// being traced, Later is true only if the decision also came after that release.
+	// Later is true if the officer made the decision after all the rounds in the trace. In the
+	// trace of a release, the decision must also have come after the release.
 	Later bool `json:"later,omitempty"`
 	// OtherTerms is true if the officer approved a different version of the job terms from the one
 	// that was in force in the trace's last round.
@@ -70,9 +70,8 @@ func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 }
 
 // restrictTo keeps only the job terms and officers' decisions that are relevant to the given
-// attempts. It sets Decision.Later for decisions that come after both the last attempt and the
-// audit record at index `end`. When a release is traced, `end` is the index of the release's
-// record.
+// attempts. It also sets Decision.Later for each decision that follows both the last attempt and
+// audit record number `end`. To trace a release, pass the index of the release's record as `end`.
 func (j *JobTrace) restrictTo(attempts []attempt, end int) {
 	if len(attempts) == 0 {
 		return

@@ -16,7 +16,8 @@ import (
 
 // Limits on a node's poll request.
 const (
-	MaxKnown       = 8        // maximum length of the lists of cached task parts and cached models
+	// maximum number of cached task parts, and of cached models, that a node lists
+	MaxKnown       = 8
 	MaxInlineBytes = 64 << 10 // maximum size of a model sent inline in the response
 )
 

@@ -40,8 +40,8 @@ func maximumGo(dst, x, y []float32) {
 	x, y = x[:len(dst)], y[:len(dst)]
 	for i, v := range x {
 		largest := math.Float32bits(v)
-		// Select between the floats' bit patterns, not the floats themselves, because a choice
-		// between two integers compiles without a branch.
+		// Keep the maximum as a bit pattern rather than a float, because a conditional assignment
+		// of an integer compiles without a branch.
 		if w := y[i]; w > v || w != w {
 			largest = math.Float32bits(w)
 		}

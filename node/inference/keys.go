@@ -24,9 +24,9 @@ func (d *Deps) checkKeyed(own *schemas.Schema) error {
 	return nil
 }
 
-// checkKeys returns an error if the server requires a key column and a feedback row has no value in
-// it. Duplicates cannot be detected by prediction id instead, because a client may request several
-// predictions for the same event.
+// checkKeys returns an error if keys are required and a feedback row has no value in the key
+// column. The key is used to detect duplicates. The prediction id cannot replace it, because a
+// client may request several predictions for the same event.
 func (d *Deps) checkKeys(own *schemas.Schema, outcomes []outcome) error {
 	if !d.NeedKeys {
 		return nil

@@ -18,7 +18,7 @@ import (
 // errDigestMismatch is returned when the data that a peer sent does not match the blob's id.
 var errDigestMismatch = errors.New("the received data does not match the blob's id")
 
-// A blobStream returns the next chunk of a blob.
+// A blobStream is a function that returns the next chunk of a blob each time it is called.
 type blobStream = func() (*choirv1.BlobChunk, error)
 
 // fetchAny downloads a blob from any peer into memory, and also stores it on disk if there is
@@ -72,8 +72,8 @@ func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) 
 	return d.err
 }
 
-// tryPeers requests a blob from each peer in turn and passes the stream to the take callback. It
-// stops when the callback succeeds or the local disk fails.
+// tryPeers requests a blob from each peer in turn, and passes the peer's stream to the `take`
+// callback. It stops when the callback succeeds or the local disk fails.
 func (s *Store) tryPeers(ctx context.Context, id [32]byte, take func(blobStream) error) error {
 	reasons := []error{fmt.Errorf("get blob %x: %w", id, ErrMissing)}
 	for _, p := range s.Peers() {

@@ -14,9 +14,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// PublicSet is a CSV file that has the job's schema and contains rows that the coordinators are
-// allowed to see. A job may have two: the validation set, on which releases are evaluated, and the
-// public set, which FedDF uses for distillation and FLTrust for training.
+// PublicSet is a CSV file of rows that the coordinators are allowed to see. It has the job's
+// schema. A job may have two such files. Releases are evaluated on the "validation" file. The
+// "public" file is used by FedDF for distillation and by FLTrust for training.
 type PublicSet struct {
 	field string // "validation" or "public", as in the job specification
 	CSV   []byte
@@ -77,8 +77,8 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 func (s PublicSet) rows(
 	schema *schemas.Schema, spec *choirv1.JobSpec,
 ) (rows []schemas.Row, err error) {
-	// The submitter has converted the file, so its numbers always use a decimal point. The
-	// submitter has also validated the data, so AsIs is set to skip data validation.
+	// The client that submitted the job has already converted and validated the file. Its numbers
+	// therefore use a decimal point, and validation can be skipped (`AsIs`).
 	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true,
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	limit := jobspec.MaxPublicRows(schema)

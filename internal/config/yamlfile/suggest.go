@@ -10,8 +10,8 @@ import (
 )
 
 // suggestKey returns the hint for an unknown YAML key. If the key belongs in a nested section, the
-// hint names that section. Otherwise it suggests a similar key. A key that only lacks a final "s"
-// ("seed" for "seeds") is always treated as a misspelling.
+// hint names that section. Otherwise the hint suggests a similar key. A missing final "s" ("seed"
+// for "seeds") is treated as a misspelling even if a nested section has the key.
 func suggestKey(key string, fields []Field) string {
 	var known, sections []string
 	for _, f := range fields {

@@ -131,8 +131,8 @@ func (f *File) damaged(err error) error {
 
 // Memory returns an upper bound on the bytes that Decode allocates.
 func (f *File) Memory(to Size) int64 {
-	// JPEG rounds the width and height up to whole blocks, so add one block to each. Also add a
-	// fixed number of bytes (`tables`) to the estimate.
+	// JPEG rounds the width and height up to whole blocks, so add one block to each. `tables` is a
+	// fixed overhead in bytes.
 	const block, tables = 32, 1 << 20
 	w, h := int64(f.config.Width+block), int64(f.config.Height+block)
 	narrowed := h * int64(max(to.Width, to.Height)*to.Channels)

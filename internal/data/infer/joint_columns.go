@@ -75,8 +75,8 @@ func (c *collection) match() {
 }
 
 // nameAsCaller chooses one spelling for each column whose name differs between files, such as
-// "Order ID" and "order_id". It takes the names from the first file whose label column is spelled
-// exactly as in the caller's options.
+// "Order ID" and "order_id". The caller's options name the label column. The first file that spells
+// the label the same way supplies the column names.
 func (c *collection) nameAsCaller() {
 	at := slices.IndexFunc(c.files, func(e *nodeFile) bool {
 		_, has := e.byName[schemas.Composed(c.options.Label)]
@@ -198,8 +198,8 @@ func (s normalizer) reader(p *profile, positive string) func() string {
 	}
 }
 
-// inherit completes the profile that covers a column's rows in all files. It copies the properties
-// that only the profiles of the individual files record, such as the time zone and the currency.
+// inherit copies properties of a column, such as its time zone and currency, from the profiles of
+// the individual files to the combined profile (s.all).
 func (c *collection) inherit(s *sharedColumn, label bool) {
 	all := s.all
 	// Discard the validation statistics of the combined rows, because checkAll validates each file
@@ -291,9 +291,9 @@ func (c *collection) checkCommon(label *sharedColumn) error {
 	return nil
 }
 
-// addAliases adds an alias to the schema for each other name that the files use for a column. Names
-// that differ only in case get an alias only if they come from a JSON file, because other formats
-// ignore case.
+// addAliases records the alternative names that the files use for a column as aliases in the
+// schema. A name that differs only in case needs an alias only in a JSON file, because the other
+// formats ignore case.
 func (c *collection) addAliases(out *Draft) {
 	for _, s := range c.columns {
 		k := schemas.ColumnIndex(out.Schema, s.name)

@@ -16,11 +16,11 @@ import (
 
 // Plain converts a data file to canonical CSV, so that it can be sent elsewhere. Every version of
 // choir reads canonical CSV without format options. The output has all of the schema's columns
-// except derived ones. It omits the same invalid rows as Read.
+// except derived ones. Plain skips the invalid rows that Read would skip.
 //
-// Set the option `how.Growth` if the output is meant for an import. Plain then accepts values that
-// would extend the schema, but does not record them in `how.Growth`. If Schema.Grow is set too, the
-// output is JSON Lines instead of CSV, so that a row can omit a column.
+// Set `how.Growth` if the output is meant for an import. Plain then accepts values that would
+// extend the schema, such as new categories. It does not modify `how.Growth`. If `s.Grow` is also
+// set, Plain writes JSON Lines instead of CSV, so that a row can omit a column.
 func (f Format) Plain(
 	r io.Reader, name string, s *schemas.Schema, how CSV, w io.Writer,
 ) (rows int, _ validate.Skipped, err error) {
@@ -82,12 +82,12 @@ func (f Format) Texts(
 	})
 }
 
-// plainDate formats a time in ISO 8601 if a Unix timestamp would lose information that is needed
-// later. Otherwise it returns "".
+// plainDate formats a time in ISO 8601. It returns "" if a Unix timestamp would do instead. A
+// timestamp loses two things that may be needed later:
 //
-// A timestamp loses two things. The first is the UTC offset, which determines the local hour if the
-// schema has no time zone. The second is whether the time had a zone at all. An import needs to
-// know this, because the table applies its own zone to times that have none.
+//   - The UTC offset, which determines the local hour if the schema has no time zone.
+//   - Whether the time had a zone at all. On import, the table applies its own zone to times that
+//     have none.
 func plainDate(text string, s *schemas.Schema, forImport bool) string {
 	t, err := schemas.ReadTime(text, time.UTC)
 	_, offset := t.Zone()

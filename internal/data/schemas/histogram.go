@@ -8,20 +8,20 @@ import (
 	"slices"
 )
 
-// Quantiles are estimated from one histogram per numeric column, summed over the nodes. Equal-width
-// cells over the column's range would not work, because one outlier or an overly wide range would
-// put all rows in one cell. The cells therefore follow the float32 representation, and share
-// counters to keep the histogram small.
+// Quantiles are estimated from one histogram per numeric column, summed over the nodes. Cells of
+// equal width would not work, because one outlier or an overly wide range would put all rows in one
+// cell. The cells therefore follow the float32 representation.
 //
-// A value's key is the first 28 bits of its float32, transformed so that keys sort like values. A
-// cell of level 0 holds the keys with the same first 8 bits. Each further level splits every cell
-// into 16. Each level has 256 counters, indexed by the last 8 bits of the cell number, so cells
-// that are 256 apart share a counter. Values that are close together never share counters, however
-// narrow their range. Values that are spread out share counters only on levels finer than those
-// that separate them.
+// A value's key is the first 28 bits of its float32, transformed so that keys sort like values. The
+// histogram has several levels of detail. At level 0, a cell holds the keys that have the same
+// first 8 bits. Each further level splits every cell into 16.
+//
+// To keep the histogram small, each level has only 256 counters, and cells whose numbers differ by
+// a multiple of 256 share one. This loses little. Nearby cells have different counters, and distant
+// cells have already been told apart at a coarser level.
 //
 // Small integers have their own counters. They are often frequent, especially 0 and 1, and would
-// swamp the cells that share their counters.
+// swamp any cell that shared a counter with them.
 const (
 	minWhole, wholes = -128, 512
 	levels, levelLen = 6, 256
@@ -32,9 +32,9 @@ const (
 // the difference of any two results is a finite float32.
 const maxMagnitude = 0x1p126
 
-// origin returns the offset that is subtracted from the column's values to preserve precision when
-// they are rounded to float32. It is 0 unless the range is narrow and far from 0, such as the Unix
-// times of a single day.
+// origin returns an offset to subtract from the column's values, so that they lose less precision
+// as float32. The offset is 0 unless the column's range is narrow and far from 0. The Unix times of
+// a single day are such a range.
 func (c *Column) origin() float64 {
 	if far := math.Abs(c.Min); c.Max-c.Min < far/1024 && far < maxMagnitude {
 		return float64(float32(c.Min))
@@ -49,7 +49,7 @@ func position(x, origin float64) float32 {
 	return float32(min(max(x-origin, -maxMagnitude), maxMagnitude))
 }
 
-// countIn counts one value in a histogram. x must be a result of the position function.
+// countIn adds the value x to a histogram. The caller must first convert the value with `position`.
 func countIn(histogram []int64, x float32) {
 	if x >= minWhole && x < minWhole+wholes && x == float32(int(x)) {
 		histogram[int(x)-minWhole]++
@@ -64,8 +64,8 @@ func countIn(histogram []int64, x float32) {
 	}
 }
 
-// shiftOf returns the number of low bits by which the keys in one histogram cell can differ, at the
-// given level. A key is an integer that encodes a value and sorts in the same order.
+// shiftOf returns how many bits to shift a value's sort key to the right to get its histogram cell
+// at the given level. The sort key is an integer encoding of the value that preserves order.
 func shiftOf(level int) int { return 24 - 4*level }
 
 // checkHistogram returns an error if the histogram is inconsistent with itself or with the given
@@ -86,9 +86,9 @@ func checkHistogram(histogram []int64, values int64) error {
 		return fmt.Errorf("the histogram has %d values; expected %d", total, values)
 	}
 	for at := wholes + levelLen; at < histogramLen; at += levelLen {
-		// Check that adjacent levels agree. Each level subdivides the cells of the previous level,
-		// so the low 4 bits of a cell's counter index become the high 4 bits for its subcells. For
-		// each value of these bits, `surplus` is the difference between the two levels' counts.
+		// Check that this level's counts add up to those of the previous, coarser level. If a
+		// cell's counter index ends in the hex digit d, the indices of its subcells start with d.
+		// Both sets of counters must have the same total, and surplus[d] is the difference.
 		var surplus [16]int64
 		for i := range levelLen {
 			surplus[i/16] += histogram[at+i]
@@ -110,18 +110,18 @@ type atom struct {
 }
 
 // minCellShare limits how finely a histogram is decoded. A cell that holds less than this fraction
-// of all values is not split into smaller cells. The fraction is about an eighth of what one
-// quantile bin holds.
+// of all values is not split into smaller cells. For comparison, a bin between two quantiles holds
+// about eight times this fraction.
 const minCellShare = 1.0 / 2048
 
 // atomsOf decodes a validated histogram into weighted points (atoms), in increasing order. It
-// distributes each cell's values among the cell's subcells in proportion to their counters. The
-// result is exact unless the subcells share counters with other non-empty cells.
+// divides each cell's count among the cell's subcells, in proportion to the subcells' counters. The
+// result is only approximate if a subcell shares its counter with another non-empty cell.
 func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 	origin := c.origin()
 	low, high := position(c.Min, origin), position(c.Max, origin)
-	// A histogram cell may start outside the column's range, so add clamps each point to that
-	// range.
+	// `add` appends a weighted point. It clamps the point to the column's range, because a
+	// histogram cell may start outside that range.
 	add := func(at float32, count float64) {
 		atoms = append(atoms, atom{min(max(at, low), high), count})
 	}

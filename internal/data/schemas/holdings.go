@@ -118,9 +118,9 @@ func (h *Holdings) Complete(row Row, now float64) (items []int32, stranger bool)
 	return items, len(items) == 0 && row[h.owner] == row[h.owner]
 }
 
-// present converts the current time (`now`, in Unix seconds) to the time unit of the rows. The
-// result is always later than the time of the owner's last row, even if that time is in the future.
-// A row that is added as feedback therefore becomes the owner's newest item.
+// present returns the time to give a new row of the given owner. Normally this is `now` (in Unix
+// seconds), converted to the rows' time unit. If the owner's last row is not older than that, the
+// result is just after that row's time. The new row is therefore always the owner's newest.
 func (h *Holdings) present(owner, now float64) float64 {
 	_, unit := TimeOf(h.latest)
 	now = unit.number(now)

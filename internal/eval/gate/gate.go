@@ -1,14 +1,15 @@
 // Package gate implements quality gates, which decide whether a variant of a model, such as its
-// int8 form, may be released. Each variant has one gate value, a fraction such as 0.002, which sets
-// three limits:
+// int8 form, may be released. Each variant has a tolerance (its gate), such as 0.002. The variant
+// is compared with the full model in three ways:
 //
-//   - the task's metric may be worse by at most the gate (see task.Task.Within);
-//   - the relative increase in cross entropy may be at most five times the gate;
-//   - the agreement (R²) with the full model's predictions may be below 1 by at most five times the
-//     gate, or ten times for a student.
+//   - The task's metric may get worse by at most the tolerance (see task.Task.Within).
+//   - The relative increase in cross entropy may be at most 5 times the tolerance.
+//   - The two models' predictions must agree: 1 - R² may be at most 5 times the tolerance, or 10
+//     times for a student.
 //
-// A classifier's metric is not enough, because it depends only on the ranking of rows or on the top
-// class, whereas nodes serve probabilities. docs/reference/gates.md explains the factors.
+// The first check alone is not enough for a classifier. Its metric depends only on the ranking of
+// rows or on the top class, but nodes serve probabilities. docs/reference/gates.md explains the
+// factors 5 and 10.
 //
 // Coordinators repeat these decisions when they replay the Raft log, so the result of Violation for
 // given arguments must never change.

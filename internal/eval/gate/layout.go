@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/eval/review"
 )
 
-// A node sends the sums of each Distance as integers, in the `scalars` field of its update. That
-// field starts with the node's review (its loss statistics), and the distances follow. Both are
-// split into digits in the same way, and are masked together. Distances are sent only in rounds
-// that have a review.
+// In an evaluation round, a node reports how far each variant's predictions are from the full
+// model's (see Distance). It sends these distances as integers in its update's `scalars` field,
+// after its loss statistics (the review). The distances are split into digits like the review, and
+// are masked together with it. A round without a review has no distances.
 //
 // Older nodes send no scalars, which is treated as zero rows and zero error. docs/internals/wire.md
 // describes the format.
@@ -37,8 +37,8 @@ type Layout struct {
 // come first in the list of models that the round evaluates.
 func (l Layout) Candidates() int { return l.Models * l.Variants }
 
-// scalarsPerModel returns the number of integers that encode the distances between one full model
-// and its variants.
+// scalarsPerModel returns how many integers a node sends for each full model. These integers encode
+// how far the predictions of the model's variants are from its own.
 func (l Layout) scalarsPerModel() int { return 2 + digits*(l.Outputs+l.Variants) }
 
 // Len returns the number of integers that encode all distances in a node's update.
@@ -105,10 +105,12 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 	return nil
 }
 
-// Read decodes the sum of the integers that the nodes sent. The sum must have passed Check. For
-// each evaluated variant, Read returns how far its predictions are from the full model's, in
-// millionths (see Distance.Millionths). The result is 0 for a full model. It is also 0 if fewer
-// than minNodes nodes contributed rows, because such a sum could reveal individual nodes' values.
+// Read returns how far each variant's predictions are from the full model's, in millionths (see
+// Distance.Millionths). `scalars` is the sum of the integers that the nodes sent, and must have
+// passed Check.
+//
+// A full model's distance is 0. A variant's distance is also reported as 0 if fewer than minNodes
+// nodes contributed rows, because their sum could reveal individual nodes' values.
 func (l Layout) Read(scalars []int64, minNodes int64) []uint32 {
 	all := make([]uint32, l.Candidates())
 	for m := range l.Models {

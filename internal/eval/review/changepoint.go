@@ -10,16 +10,16 @@ const (
 	// minSegmentRows is the number of validation rows that are needed both before and after a
 	// sudden change in the loss for the change to be detected.
 	minSegmentRows = 25
-	// A change point is a sudden change in the mean loss between older and newer rows. To be
-	// detected, the change must be at least minStepZScore standard errors, and at least the
-	// fraction minRelativeStep of the mean loss. The second limit is needed because, with very many
-	// rows, even a change that is too small to justify retraining is statistically significant.
+	// A sudden change in the mean loss is detected only if it is both significant and large.
+	// minStepZScore is its minimum size in standard errors. minRelativeStep is its minimum size as
+	// a fraction of the mean loss. Significance alone is not enough: with very many rows, even a
+	// change too small to justify retraining is significant.
 	minStepZScore, minRelativeStep = 3.5, .08
-	// A very large rise in the loss also inflates the variance, so it would rarely reach the usual
-	// z-score. Looser limits therefore apply if the mean loss has risen by a factor of at least
-	// grossFactor. Such a rise needs only grossSegmentRows newer rows, and a z-score of
-	// grossZScore. False alarms remain unlikely: a chance rise of this size comes from a single
-	// outlier, which gives a z-score of only about 1.
+	// A very large rise in the loss also inflates the variance, so its z-score rarely reaches
+	// minStepZScore. Lower limits therefore apply if the mean loss is multiplied by grossFactor or
+	// more. Such a rise needs only grossSegmentRows rows after it, and a z-score of grossZScore.
+	// False alarms remain unlikely: by chance, such a rise comes only from a single outlier, which
+	// gives a z-score of about 1.
 	grossFactor, grossSegmentRows, grossZScore = 8, 10, 2.2
 )
 
@@ -45,9 +45,9 @@ func lossChangePoint(ages []eval.Moments) (band int) {
 	}
 }
 
-// bestSplit finds the row age at which the mean loss changes most clearly. The argument holds the
-// loss for each group of rows of similar age, newest first. The result is the index of the last
-// group on the newer side of the change. ok is false if there is no significant change.
+// bestSplit finds the row age at which the mean loss changes most clearly. `ages` holds the loss of
+// each age band, newest first. The result is the index of the oldest band that is newer than the
+// change. ok is false if there is no significant change.
 func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	var all, newer eval.Moments
 	for _, m := range ages {
@@ -81,9 +81,9 @@ func isSignificantStep(newer, older, all eval.Moments) bool {
 	if newer.Count < rows || older.Count < minSegmentRows {
 		return false
 	}
-	// variance estimates the variance of a sample's mean loss. The distribution of losses is
-	// skewed, so a small sample often underestimates the true mean and variance. The per-row
-	// variance is therefore taken to be at least that of all rows.
+	// `variance` estimates the variance of a sample's mean loss. Losses are skewed, so a small
+	// sample often underestimates their mean and variance. The estimate therefore uses the variance
+	// of all rows if that is larger than the sample's own.
 	variance := func(m eval.Moments) float64 {
 		return max(m.Variance(), all.Variance()) / float64(m.Count)
 	}

@@ -5,14 +5,14 @@ package review
 type Memory struct {
 	Run // Run is the outcome of the latest run whose models were evaluated by enough nodes.
 
-	// ServedRows counts the rows in the range that the served release was trained on, including
-	// rows that have arrived since. AnewRows is the value of that count when a model was last
+	// ServedRows is the number of rows in the served release's training window, including rows that
+	// arrived after training. AnewRows is the value that ServedRows had when a model was last
 	// trained from scratch.
 	ServedRows, AnewRows int64 `json:",omitempty"`
 	SinceAnew            int   `json:",omitempty"` // runs since the last training from scratch
 
-	// These fields hold the outcome of the last trial of each kind. A Renewal trial recomputes the
-	// column statistics. A Window trial trains on a different range of rows.
+	// Renewal is the outcome of the last trial that recomputed the column statistics. Window is the
+	// outcome of the last trial that trained on a different range of rows.
 	Renewal, Window Tried `json:",omitzero"`
 }
 

@@ -9,18 +9,18 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// sharedEpochs is the average number of times that a job with shared noise samples each row or
-// user, by default. It determines the job's default sample_rate. The value matches the defaults of
-// a job in which each node adds the full noise: 20 rounds × 20 steps × a sample rate of 0.05.
+// sharedEpochs determines the default sample_rate of a job with shared noise. At that rate, the job
+// samples each row or user sharedEpochs times on average. A job without shared noise samples
+// equally often by default: 20 rounds × 20 steps × a sample rate of 0.05.
 const sharedEpochs = 20
 
-// distributedNoise is used when the nodes of a masked job divide the noise among themselves. It
-// returns a function that adds this node's share of the noise to a sum of gradients. It also
-// returns the clip norm in steps of the quantisation grid.
+// distributedNoise supports masked jobs in which each node adds only a share of the noise. It
+// returns a function that adds this node's share to a sum of gradients. It also returns the clip
+// norm, measured in steps of the quantisation grid.
 //
-// The function converts the sum to integer numbers of grid steps, and clamps each coordinate.
-// Clamping never increases one row's effect on the sum, so it does not weaken the privacy
-// guarantee.
+// The returned function first rounds each coordinate of the sum to a whole number of steps, and
+// clamps it. Clamping never increases one row's effect on the sum, so it does not weaken the
+// privacy guarantee.
 func distributedNoise(
 	p fedavg.Privacy, parameters int, source *dp.Source,
 ) (func([]float32), float64) {

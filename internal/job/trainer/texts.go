@@ -20,8 +20,8 @@ type textColumn struct {
 var errNoTexts = errors.New("the job's rows contain texts, but the process did not declare " +
 	"support for texts; upgrade the trainer's choir.py, or see docs/how-to/trainer.md")
 
-// SetSchema sets the schema of the session's rows, which defaults to the model's schema. It
-// determines which of a row's features the trainer reads as raw text. The argument may be nil.
+// SetSchema sets the schema of the session's rows. The schema determines which features the trainer
+// reads as raw text, and may be nil. A session uses the model's schema until SetSchema is called.
 func (s *Session) SetSchema(view *schemas.Schema) {
 	s.texts = nil
 	if view == nil || view.Inputs() != textvalue.Inputs {

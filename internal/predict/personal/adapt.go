@@ -13,9 +13,10 @@ import (
 // docs/explanation/personal-models.md describes the method that these constants configure.
 const (
 	residualTrees = 20
-	// The output of the residual trees is multiplied by a scale factor, which is selected on the
-	// validation rows. With fewer than minValidationRows such rows, the selection also uses k-fold
-	// cross-validation on the training rows, where k is `folds`.
+	// The residual trees correct the federated model's output. The weight of this correction is
+	// selected on the validation rows. If there are fewer than minValidationRows validation rows,
+	// the selection also uses cross-validation on the training rows. `folds` is the number of
+	// cross-validation folds.
 	minValidationRows = 1000
 	folds             = 3
 )
@@ -74,8 +75,8 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		grow(b, residualTrees)
 		outOfFold.addOutOfFold(b, e.train.margins)
 	}
-	// The local trees are trained from scratch, and their weight is selected on the validation
-	// rows. Without validation rows that weight would be 0, so do not train them.
+	// Train the local trees from scratch. Their weight in the personal model is selected on the
+	// validation rows. Without such rows the weight would be 0, so training is skipped.
 	if len(e.columns) > 0 && e.label.effectiveRows(validation.y) > 0 {
 		m.Local.Start = e.label.baselineMargins(train.y)
 		m.Local.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,

@@ -55,6 +55,6 @@ func (t trainerRunner) begin(r *Release) (task.Predictor, func() error) {
 	return task.Outputs(r.task, remote), remote.Err
 }
 
-// selfTest does nothing, because a trainer that is currently unavailable does not mean that the
-// release is broken.
+// selfTest does nothing for an external trainer. A test could fail merely because the trainer is
+// unavailable, even if the release is intact.
 func (trainerRunner) selfTest(*Release) error { return nil }

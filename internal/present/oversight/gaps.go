@@ -69,9 +69,10 @@ func DescribeLegacyErasures(erasures int) string {
 }
 
 // Unchecked returns the nodes that confirmed an erasure under the weaker rules of an older version
-// of choir; see [LegacyDoneNote]. `nodes` lists all nodes of the erasure order. The result omits
-// those that confirmed under the current rules (`checked`) and those that are still outstanding
-// (`open`).
+// of choir; see [LegacyDoneNote].
+//
+// `nodes` lists all nodes that the erasure order applies to. `checked` lists the nodes that
+// confirmed under the current rules, and `open` lists the nodes that are still outstanding.
 func Unchecked(nodes, checked []string, open []Outstanding) []string {
 	known := map[string]bool{}
 	for _, node := range checked {

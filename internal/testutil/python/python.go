@@ -69,7 +69,7 @@ func Trainer(t testing.TB, dir, needs, script string) (command []string, start s
 }
 
 // Packaged is like Trainer, but uses the Python package in python/choir instead of the single file
-// choir.py. It passes args to the script after --save.
+// choir.py. `args` are extra arguments for the script, and follow the --save flag.
 func Packaged(
 	t testing.TB, dir, needs, script string, args ...string,
 ) (command []string, start string) {

@@ -20,9 +20,9 @@ import (
 	"choir.example/simulate"
 )
 
-// matchEarlierRuns compares each cell's input files with those of the cell's earlier run, and
-// returns an error if any have changed. It also handles input files that have moved: if a cell has
-// no directory yet, it reuses an earlier run that differs only in the paths of its inputs.
+// matchEarlierRuns returns an error if the input files of a sweep cell have changed since the cell
+// last ran. It also handles input files that have moved: a cell without a directory reuses an
+// earlier run that differs only in the paths of its inputs.
 func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
 	// An error is ignored here, because each run of the sweep reports it later.
 	entries, _ := os.ReadDir(s.cfg.Dir)
@@ -108,8 +108,8 @@ func (d *runDir) recordedInputs() map[string]string {
 	return nil
 }
 
-// relocatedInputs returns the input digests that the run in this directory recorded, provided that
-// its experiment differs from x only in the paths of the inputs. Otherwise it returns nil.
+// relocatedInputs returns the digests of the input files that this directory's run recorded. It
+// returns nil unless that run's experiment is the same as x, apart from the paths of those files.
 func (d *runDir) relocatedInputs(
 	x *simulate.Experiment, fidelity simulate.Fidelity,
 ) map[string]string {

@@ -75,20 +75,19 @@ func readLightGBM(file []byte, columns []classic.Column) (*booster, error) {
 
 // Limits that keep memory use proportional to the file size.
 const (
-	// maxMembers limits the total number of categories in all splits. A limit is needed because a
-	// category takes only one bit in the file but can expand to four tree nodes. A forest holds at
-	// most 2^24 nodes.
+	// maxMembers limits the total number of categories in all splits. A category takes only one bit
+	// in the file, but can expand to four tree nodes, and a forest holds at most 2^24 nodes.
 	//
-	// A second limit depends on the file size: baseMembers plus one category per two bytes.
-	// LightGBM's default settings stay within it, because they allow at most 32 categories per
-	// split.
+	// Small files have a lower limit: baseMembers categories, plus one for every two bytes of the
+	// file. Models trained with LightGBM's default settings stay within that limit, because they
+	// have at most 32 categories per split.
 	maxMembers = 1 << 22
-	// baseMembers is the total number of categories allowed in the splits of even the smallest
-	// file.
+	// baseMembers is the number of categories that a model's splits may contain in total, however
+	// small its file is.
 	baseMembers = 1 << 18
 
 	maxKeys      = 64 // maximum number of keys in the file's header or in one tree
-	minTreeBytes = 64 // limits the number of trees to about the file size divided by this
+	minTreeBytes = 64 // a file may contain about one tree per this many bytes
 )
 
 func members(trees []section) (n int64) {
@@ -177,11 +176,11 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			found := bound[feature].Match(categories)
 			return slices.ContainsFunc(found, func(at int) bool { return at >= 0 })
 		}
-		// Find the feature that this category list belongs to. Taking the first feature that
-		// matches the list is unreliable, because a match can be a coincidence. Prefer the next
-		// feature that the file marks as unordered categorical, if it matches and enough such
-		// features are left for the remaining lists. Otherwise consider all features, because
-		// ordered categorical features look numeric in the file.
+		// Find the feature that this category list belongs to. A list can match the wrong feature
+		// by coincidence, so first try the next feature that the file marks as unordered
+		// categorical. Skip that step if the file has fewer such features left than lists. As a
+		// fallback, take the next matching feature of any kind, because ordered categorical
+		// features look numeric in the file.
 		next, _ := slices.BinarySearch(unordered, at)
 		if len(unordered)-next >= len(lists)-i && fits(unordered[next]) {
 			at = unordered[next]
@@ -283,15 +282,16 @@ func (e *ensemble) addComparison(s split, kind int, threshold float64) nodeRef {
 	return e.addSplit(zero)
 }
 
-// float32Threshold converts a float64 threshold to the float32 threshold that splits the input
-// values in the same way.
+// float32Threshold converts a tree's float64 threshold to a float32 threshold that sends each input
+// to the same branch.
 //
-// The only ambiguous input is the float32 value nearest to the threshold. Which branch it takes
-// depends on the precision of the training data:
+// Only one input is in doubt: the float32 nearest to the threshold. Its branch depends on the
+// precision of the training data, which is guessed from the threshold:
 //
-//   - A threshold just above the midpoint of two float32 values indicates float32 data. The input's
-//     exact value is then compared with the threshold.
-//   - Otherwise, the input's shortest decimal representation is compared with the threshold.
+//   - If the threshold is just above the midpoint of two float32 values, the data was float32. That
+//     input's exact value decides the branch.
+//   - Otherwise, that input is taken to stand for the shortest decimal number that rounds to it.
+//     The decimal number decides the branch.
 func float32Threshold(threshold float64) float32 {
 	const spareBits = 22 // a midpoint of two float32 values usually has this many trailing zero bits
 	threshold = min(max(threshold, -math.MaxFloat32), math.MaxFloat32)

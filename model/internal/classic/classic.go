@@ -63,9 +63,9 @@ func Supports(g *onnxfile.Graph) bool {
 	return slices.ContainsFunc(g.Nodes, func(n onnxfile.Node) bool { return n.Domain == domain })
 }
 
-// value describes symbolically what a graph node outputs for one row. For a preprocessing node, it
-// is a list of features. For the node that holds the model, and for later nodes, it is a function
-// of the model's raw scores.
+// value is a symbolic description of what a graph node outputs for one row. A preprocessing node
+// outputs a list of features. The node that holds the model, and every node after it, outputs a
+// function of the model's raw scores.
 type value struct {
 	features []feature
 	// rank is the number of axes of the tensor, including the batch axis. All axes except the first
@@ -85,9 +85,9 @@ type scorer interface {
 	// scaled returns a copy of the model in which each score is multiplied by the corresponding
 	// element of `by`. It also returns the number of values copied.
 	scaled(by []float32) (scorer, int)
-	// concatScores returns a model that outputs this model's scores, followed by the single score
-	// of the other model. It also returns the number of values copied. The returned model is nil if
-	// the two models are of different kinds.
+	// concatScores joins two models. The result outputs this model's scores, followed by the single
+	// score of `other`. It is nil if the models cannot be joined, for example because they are of
+	// different kinds. The second result is the number of values that were copied.
 	concatScores(other scorer, scores int) (scorer, int)
 }
 
@@ -134,8 +134,10 @@ var operators = map[string]operator{
 }
 
 // Import converts a graph to a Model. Graph inputs are matched to columns by name, or else by
-// position. Set `numbers` to true for a regression model. Import then keeps a final sigmoid,
-// because the model's outputs are not probabilities.
+// position.
+//
+// Set `numbers` to true for a regression model. If such a graph ends in a sigmoid, Import keeps the
+// sigmoid. For a classifier, Import returns a model that outputs logits.
 func Import(g *onnxfile.Graph, columns []Column, numbers bool) (Model, error) {
 	output, err := predictionOutput(g)
 	if err != nil {

@@ -79,13 +79,13 @@ func (r *graphReader) labelEncoder(n *onnxfile.Node, x value) (value, error) {
 	return value{features: []feature{f}, rank: x.rank}, err
 }
 
-// lookUp returns a feature that encodes each category as a number, using an encoder's lookup table.
-// A category that matches the table's key i becomes values[i]. Any other category becomes the
-// default value, `other`. The table's keys are `texts` for a string feature, and `keys` for a
-// numeric feature.
+// lookUp applies an encoder's lookup table to the feature f, so that each category becomes a
+// number. The table's keys are in `texts` if f is a string, and in `keys` if f is numeric. A
+// category that matches key i becomes values[i]. All remaining categories get the default value
+// (`other`).
 //
-// If the table has no key for a missing value, the graph defines no output for it. lookUp then sets
-// the result's `strict` field.
+// If no key matches a missing value, the graph's output for a missing value is undefined. lookUp
+// records this in the result's `strict` field.
 func (r *graphReader) lookUp(
 	f feature, texts []string, keys []float64, values []float32, other float32,
 ) (_ feature, err error) {
@@ -141,8 +141,8 @@ func (f feature) stringKeyIndices(keys []string, c Column) ([]int, error) {
 // index per category, followed by the index of the key for missing values. An index is -1 if no key
 // matches.
 func (f feature) numberKeyIndices(keys []float64, c Column) (found []int) {
-	// `places` maps each of the encoder's keys to its index plus 1, so that 0 means absent. `gap`
-	// is the feature's value for a missing input.
+	// `places` maps each of the encoder's keys to its index plus 1, so that an unknown key gives 0.
+	// `gap` is the value that the feature has when the input is missing.
 	places, gap := map[float64]int{}, float64(f.eval(missing))
 	for i, key := range keys {
 		places[key] = i + 1

@@ -176,8 +176,8 @@ func (p *forestBuilder) branch(n *treeNode, depth int) (forestNode, error) {
 			before(cut)
 		}
 	}
-	// Even if no threshold is needed, the original split may separate missing values from all other
-	// values. Represent such a split with the largest float32 as its threshold.
+	// The original split may send missing values one way and all other values the other way. No
+	// threshold has been added in that case, so add the largest float32 as one.
 	if !split && unknown != passes {
 		passes, rest = unknown, side(unknown)
 		before(math.MaxFloat32)

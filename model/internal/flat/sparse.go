@@ -14,8 +14,8 @@ import (
 func maskLen(n int) int { return (n + 7) / 8 }
 
 // sparseIsSmaller reports whether a tensor of n weights is smaller in sparse form than in dense
-// form. The kept argument is the number of non-zero weights. If there are none, the result is
-// false, because some readers reject empty tensors.
+// form. `kept` is the number of non-zero weights. The result is false for an all-zero tensor,
+// because its sparse form would be empty, and some readers reject empty tensors.
 func sparseIsSmaller(kept, n int) bool { return kept > 0 && kept+maskLen(n) < n }
 
 // PackSparse returns the non-zero weights and a bit mask of their positions.

@@ -9,10 +9,12 @@ import (
 	"choir.example/model/internal/nn"
 )
 
-// withCodes adds layers that convert category indices to numeric codes, for columns in which the
-// graph expects codes. It returns the output of these layers. Embedding layers bypass the
-// conversion and read the indices directly. The added layers therefore stay in the network only if
-// the graph does arithmetic with a code.
+// withCodes adapts category columns to an ONNX graph that expects its own number (code) for each
+// category. It adds layers that convert each category's index to its code, and returns their
+// output.
+//
+// These layers stay in the network only if the graph does arithmetic with a code. Embedding layers
+// do not need them, because they read the indices directly.
 func (b *builder) withCodes(v value) (value, error) {
 	var columns []*Column
 	var sources []int32
@@ -77,8 +79,9 @@ func codeStatistics(columns []*Column) (all []schemas.Spread) {
 	return all
 }
 
-// An origin describes a value that equals factor·x + shift, where x is the network's input number
-// `index`. If `coded` is true, x is instead the numeric code of that input's category.
+// An origin expresses a value as factor·x + shift, where x is the network's input at position
+// `index`. If `coded` is true, that input is a category, and x is the number that the ONNX graph
+// uses for the category.
 type origin struct {
 	index         int
 	coded         bool
@@ -121,9 +124,9 @@ func (b *builder) originOf(l *layer, place int) (o origin, ok bool) {
 	return o, false
 }
 
-// source traces an output channel of layer l back to the input layer and channel that it was copied
-// from. The returned layer is nil if l does more than rearrange channels. The returned channel is
-// -1 if l leaves every element at the same index.
+// source returns the layer and channel from which l copies the given output channel. The returned
+// layer is nil if l does more than rearrange channels. The returned channel is -1 if l only
+// flattens its input, so that every element keeps its index.
 func (l *layer) source(channel int) (*layer, int) {
 	switch l.Kind {
 	case "flatten":

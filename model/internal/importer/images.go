@@ -80,8 +80,9 @@ func (c *call) window(x value, kernel []int64) (spec nn.LayerSpec, err error) {
 		pads = make([]int64, 4)
 		for i, length := range x.shape[1:3] {
 			total := (length-1)/spec.Stride*spec.Stride + spec.Kernel - length
-			// Reject padding that is this far below zero. onnxruntime shifts the kernel windows in
-			// this case, so its result differs from that of other ONNX runtimes.
+			// `total` is the padding that this axis needs, and can be negative if the stride
+			// exceeds the kernel size. If it is too far below zero, onnxruntime shifts the kernel
+			// windows, and disagrees with other ONNX runtimes. Reject that case.
 			if total < -2 || total < -1 && c.Op != "Conv" {
 				return spec, unsupported("%s padding with a stride much larger than the kernel (ONNX "+
 					"runtimes disagree on the result)", mode)
@@ -152,8 +153,9 @@ var errSharedBias = errors.New("the exporter gave this convolution the bias of a
 // bug in onnxscript.
 //
 // When onnxscript folds a BatchNorm into a convolution, it may name the bias after the
-// convolution's input. If two convolutions share that input, one bias overwrites the other. A bias
-// of zeros is accepted anyway, because in an untrained model both biases are zero.
+// convolution's input. If two convolutions share that input, one bias overwrites the other. An
+// all-zero bias is still accepted: in an untrained model both biases are zero, so overwriting one
+// changes nothing.
 func (c *call) convBias(filters int) ([]float32, error) {
 	if len(c.Inputs) == 3 && c.Inputs[2] == c.Inputs[0]+"_bias" {
 		if zero, err := c.isZero(c.args[2]); zero || err != nil {

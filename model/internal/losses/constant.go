@@ -5,9 +5,9 @@ import "math"
 // BestConstant returns the constant outputs that minimise the named loss. It returns nil if those
 // outputs are all zero or are unknown.
 //
-// `shares` holds the relative frequency of each class, and `rows` is the total number of rows. Half
-// a row is added to each class, so that an unseen class can still be learnt. For a numeric label,
-// `shares` is nil, and the label is assumed to have a standard normal distribution.
+// `shares` holds the relative frequency of each class, and `rows` is the total number of rows. Each
+// class's count is increased by 0.5, so that a class without rows can still be learnt. For a
+// numeric label, `shares` is nil, and the label is assumed to have a standard normal distribution.
 func BestConstant(name string, outputs int, shares []float64, rows int64) (out []float64) {
 	logShare := func(class int) float64 { return math.Log(shares[class] + .5/float64(rows)) }
 	if l, ok := parseIntervalLoss(name); ok {

@@ -19,14 +19,15 @@ import (
 //
 // With "mean" pooling, a short text such as "hi" produces as large an output as a whole sentence,
 // which makes the model overconfident. "sqrt" pooling instead divides the sum by the square root of
-// the number of ids. Similar embeddings then reinforce each other, and unrelated ones do not. It
-// also counts every bag as at least a quarter full, which limits the influence of a single word.
+// the number of ids. The output then grows with the number of similar embeddings, but not with the
+// number of unrelated ones. To limit the influence of a single word, "sqrt" pooling treats every
+// bag as at least a quarter full.
 type embeddingBag struct {
 	shape           []int
 	width           int // length of the input's last axis
 	first           int // index of the first id along the input's last axis
 	bagSize         int // number of ids, including padding
-	tableRows       int // number of rows in the table
+	tableRows       int // number of rows in the embedding table
 	dim             int
 	pool            string
 	gain            float32
@@ -156,7 +157,8 @@ func (b *embeddingBag) forward(p *pass) {
 	}
 }
 
-// scale returns the factor by which the weighted sum of the bag's rows is multiplied.
+// scale returns the factor that turns the weighted sum of a bag's embeddings into the layer's
+// output. It depends on the gain and the kind of pooling.
 func (b *embeddingBag) scale(bag []float32) float32 {
 	n := float32(0)
 	for place, v := range bag {

@@ -61,20 +61,23 @@ type LayerSpec struct {
 	Activation string `json:"activation,omitempty" yaml:"activation"`
 	// The fraction of values that dropout sets to zero.
 	Rate float64 `json:"rate,omitempty" yaml:"rate"`
-	// The number of ids in each embedding table. If only one table is given, all columns share it.
+	// The number of ids in each embedding table. If the list has only one entry, all columns share
+	// one table.
 	Rows []int `json:"rows,omitempty" yaml:"rows"`
 	// The input columns that an embedding reads. The default is all columns.
 	Columns []int `json:"columns,omitempty" yaml:"columns"`
-	// The embedding dimension. For counts, the number of neighbours stored per item.
+	// The embedding dimension. For a layer of kind "counts", the number of neighbours stored per
+	// item.
 	Dim int `json:"dim,omitempty" yaml:"dim"`
-	// How an embedding bag combines its rows: mean (the default), sum or sqrt. sqrt divides the sum
-	// by the square root of the number of ids, counting at least a quarter of the bag's size.
+	// How an embedding bag combines its embeddings: "mean" (the default), "sum" or "sqrt". With
+	// "sqrt", the sum is divided by the square root of the number of ids. A bag that is less than a
+	// quarter full counts as a quarter full.
 	Pool string `json:"pool,omitempty" yaml:"pool"`
 	// The number of stacked recurrent layers. The default is 1.
 	Depth int `json:"depth,omitempty" yaml:"depth"`
 	// Whether a recurrent layer outputs every time step instead of only the final one.
 	Sequence bool `json:"sequence,omitempty" yaml:"sequence"`
-	// How strongly counts and embedding bags favour recent items. The n-th position from the end
+	// How strongly a "counts" or "embedding-bag" layer favours recent items. The n-th newest item
 	// has the weight 1/n^recency.
 	Recency float64 `json:"recency,omitempty" yaml:"recency"`
 	Trees   int     `json:"trees,omitempty" yaml:"trees"` // For a trees layer; see architecture.trees.
@@ -84,10 +87,11 @@ type LayerSpec struct {
 	// Whether a recommender may also recommend items that the customer already has. Set it on the
 	// last layer, which may be of any kind.
 	Repeats bool `json:"repeats,omitempty" yaml:"repeats"`
-	// The index ranges to read, each as [first, last + 1]. For select and embedding-bag they refer
-	// to the input; for channels, to its last axis.
+	// The index ranges to read, each as [first, last + 1]. A "select" or "embedding-bag" layer
+	// applies them to its input. A "channels" layer applies them to its input's last axis.
 	Spans [][]int `json:"spans,omitempty" yaml:"spans"`
-	// The input values that a gather layer outputs, as runs of [first, count, step].
+	// The positions of the input values that a gather layer outputs. Each entry is [first, count,
+	// step] and describes evenly spaced positions.
 	Runs  [][]int `json:"runs,omitempty" yaml:"runs"`
 	Shape []int   `json:"shape,omitempty" yaml:"shape"` // The output shape of a gather layer.
 	// A factor for an embedding bag's output. With SGD, the bag's effective learning rate is
@@ -177,7 +181,7 @@ var kinds = map[string]layerKind{
 	"rnn":           {"units depth sequence", 1, newRNN},
 }
 
-// Kinds returns the fields that each layer kind accepts besides name, kind and from.
+// Kinds maps each kind of layer to the settings that it accepts besides "name", "kind" and "from".
 func Kinds() map[string]string {
 	fields := map[string]string{}
 	for name, k := range kinds {

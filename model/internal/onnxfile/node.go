@@ -43,20 +43,20 @@ type Attribute struct {
 // attribute of the wrong kind as absent, so callers should check the kinds first.
 func (n *Node) Has(name string) bool { return n.Attributes[name].Kind != 0 }
 
-// Int returns the named integer attribute. If the attribute is not set, it returns the second
-// argument.
+// Int returns the named integer attribute. If the attribute is not set, it returns the default
+// value (`absent`).
 func (n *Node) Int(name string, absent int64) int64 {
 	return first(n.get(name, KindInt).Ints, absent)
 }
 
-// Float returns the named float attribute. If the attribute is not set, it returns the second
-// argument.
+// Float returns the named float attribute. If the attribute is not set, it returns the default
+// value (`absent`).
 func (n *Node) Float(name string, absent float32) float32 {
 	return first(n.get(name, KindFloat).Floats, absent)
 }
 
-// Text returns the named string attribute. If the attribute is not set, it returns the second
-// argument.
+// Text returns the named string attribute. If the attribute is not set, it returns the default
+// value (`absent`).
 func (n *Node) Text(name, absent string) string {
 	return first(n.get(name, KindString).Strings, absent)
 }

@@ -88,8 +88,8 @@ func (g *generator) exact() {
 	g.dotTile()
 	g.wideSum("addScaled", "acc []int64, q []int32, w int32", "computes acc += w·q.",
 		func() func(v, acc reg.VecVirtual) {
-			// Broadcast the int32 w with the float32 instruction. This works because the
-			// instruction only copies bits.
+			// Copy w to every SIMD lane. Although w is an int32, the float32 broadcast instruction
+			// works, because it only copies bits.
 			w := g.scalar("w")
 			return func(v, acc reg.VecVirtual) {
 				g.VPMULDQ(v, w, v)
@@ -107,7 +107,8 @@ func (g *generator) exact() {
 		})
 }
 
-// wideSum emits a loop that accumulates q (four-byte elements) into acc (eight-byte elements).
+// wideSum emits a kernel that adds the 32-bit elements of the slice `q` to the 64-bit elements of
+// the slice `acc`.
 func (g *generator) wideSum(name, params, doc string, prepare func() func(v, acc reg.VecVirtual)) {
 	g.begin(name, "func("+params+")", doc)
 	step := prepare()

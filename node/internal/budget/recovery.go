@@ -78,14 +78,13 @@ func (l *Ledger) HoldIfLost(node string, key ed25519.PublicKey, today dp.Day, ha
 	}
 	var s ledgerState
 	e := &s.Succession
-	// If the copy of the ledger is unreadable too, the node cannot tell where its rows came from.
-	// Block private jobs from using the rows, as if they had been restored from an unknown node.
+	// If the ledger's backup copy is also unreadable, the node cannot tell where its rows came
+	// from. Treat them as rows restored from an unknown node, which private jobs may not use.
 	if l.successionCopy.ReadJSON(&s) != nil {
 		e.Holds = []Hold{{Until: today}}
 	}
-	// Some rows may have come from another federation, whose jobs do not appear in this
-	// federation's audit log. The log cannot show what those rows have spent, so block their budget
-	// again.
+	// Some rows may have come from another federation. This federation's audit log does not show
+	// how much privacy budget those rows spent there, so block private jobs from using them.
 	for _, h := range e.Foreign {
 		e.put(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Refused: "these rows came from another " +
 			"federation, and the audit log does not show what they spent there"})

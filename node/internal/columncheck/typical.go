@@ -13,9 +13,9 @@ import (
 const minValues = 30
 
 // typicalMagnitudes returns, for each numeric column, bounds on the median magnitude of its values
-// across the federation. A few rows in a different unit distort the mean and the standard
-// deviation, so the estimate must be robust to them. The own argument holds the statistics of this
-// node's rows, and may be nil.
+// across the federation. The bounds must be robust to a few rows in a different unit, which would
+// distort a mean or a standard deviation. `own` holds the statistics of this node's rows, and may
+// be nil.
 func typicalMagnitudes(
 	stats, own *schemas.Statistics, noised bool,
 ) map[string]validate.TypicalRange {
@@ -59,12 +59,12 @@ func roundMagnitude(size float64) float64 {
 	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
 }
 
-// medians computes lower and upper bounds on the median magnitude of a column's values from its
-// quantiles. A value between two quantiles is rounded down for the lower bound, and up for the
-// upper bound.
+// medians uses a column's quantiles to bound the median magnitude of its values. The bounds are the
+// 45th and 55th percentiles. If half of the rows are in euros and half in cents, this range covers
+// both units, so neither half is reported as unusual.
 //
-// The bounds are the 45th and 55th percentiles. If half of the rows are in euros and half in cents,
-// this range covers both units, so neither half is reported as unusual.
+// The exact values between two quantiles are unknown. They are taken to be as small as possible for
+// the lower bound, and as large as possible for the upper bound.
 func medians(seen schemas.Seen) validate.TypicalRange {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
@@ -111,10 +111,10 @@ func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
 	return m
 }
 
-// without subtracts this node's moments (own) from the federation's moments (m), which gives the
-// moments of the other nodes. ok is false if the other nodes have too few values. It is also false
-// if the result is impossible, which means that m never included this node's values, for example
-// because its update arrived too late.
+// without returns the moments of the other nodes, by subtracting this node's moments (`own`) from
+// the federation's (m). ok is false if the other nodes have too few values, or if no data could
+// have the resulting moments. The latter means that m never included this node's values, for
+// example because the node's update arrived too late.
 func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool) {
 	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
 	return rest, rest.n >= minValues &&
@@ -124,9 +124,9 @@ func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool)
 // skew estimates the ratio of the mean to the median, assuming that the values are log-normal.
 func (m moments) skew() float64 { return math.Sqrt(max(1, m.squares*m.n/(m.sum*m.sum))) }
 
-// lowerBound returns a lower bound on the median magnitude of a column's values. It returns 0 if
-// the values are highly skewed. The mean is then unreliable, because a few rows in another unit,
-// such as cents, could dominate it.
+// lowerBound estimates a lower bound on the median magnitude of a column's values from their mean.
+// It returns 0 for highly skewed values, whose mean may be dominated by a few rows in another unit,
+// such as cents.
 func (m moments) lowerBound(c *schemas.Column) float64 {
 	if m.n < minValues || !(m.skew() <= math.Sqrt(3)) {
 		return 0
@@ -138,9 +138,9 @@ func (m moments) lowerBound(c *schemas.Column) float64 {
 // divides their mean by the estimated ratio of mean to median (the skew). The skew is capped,
 // because a single outlier can make it arbitrarily large.
 //
-// `own` describes this node's values. If their mean is at least 13 times the mean of m, this node
-// probably uses another unit, such as cents. The cap is then raised, because the skew may come from
-// a second node that uses the same unit.
+// `own` describes this node's values. If this node's mean is at least 13 times the mean of m, it
+// probably uses another unit, such as cents. A second node may then use cents too, which would
+// cause a large skew without any outlier. The cap is therefore higher in this case.
 func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) float64 {
 	mean, counted := math.Abs(m.sum)/m.n, 2.
 	if own.n >= minValues/2 && own.sum/own.n >= 13*mean {

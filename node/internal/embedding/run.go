@@ -116,7 +116,8 @@ func Statuses(tables []*store.Store) (all []Status) {
 	return all
 }
 
-// Lines formats the status for display, including the fix for rows that have only hashes.
+// Lines formats the status for display. If some rows store only hashes of their texts, it also
+// tells the user how to make those rows usable by an encoder.
 func (s Status) Lines() (lines []string) {
 	for _, e := range s.Encoded {
 		line := fmt.Sprintf("column %s of table %s: %d of %s encoded with %s", e.Column, s.Table,

@@ -13,16 +13,16 @@ import (
 // point is one value of a live metric that may be sent to the coordinators. No row contributes to
 // more than one point, so subtracting two points reveals nothing about individual rows.
 type point struct {
-	Day     time.Time         `json:"day"` // day on which the point's last row arrived
+	Day     time.Time         `json:"day"` // day on which the newest row in Score arrived
 	Score   livequality.Score `json:"score"`
 	Release uint64            `json:"release"` // release served on that day
 }
 
-// pendingWith returns the unreported score (h.Pending) plus the score of period p. The period is
-// left out in two cases:
+// pendingWith adds the score of period p to the score that has not been reported yet (h.Pending),
+// and returns the total. It leaves out p in two cases:
 //
-//   - The metrics of its release must not be sent to the coordinators.
-//   - The metric is undefined on its rows, for example because they all have the same class.
+//   - The metrics of p's release must not be sent to the coordinators.
+//   - The metric is undefined on p's rows, for example because they all have the same class.
 //
 // Rows that are left out do not count towards the minimum for a report (livequality.MinRows).
 func (h *history) pendingWith(p Period) point {

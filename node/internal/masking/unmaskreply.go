@@ -34,9 +34,11 @@ type unmaskReply struct {
 // identifies the values that are summed. The node never helps to unmask two sums with the same
 // `content` but different survivors.
 //
-// If the job has fixed sets, all sums of its evaluations and statistics have the same `content`.
-// Otherwise, each run of a recurring job has a different `content`. If it did not, a run with an
-// unchanged model would look like a repeated sum, and one absent node could end the job.
+// In a job with fixed sets, all sums of evaluations and statistics share one `content`.
+//
+// In a recurring job without fixed sets, `content` includes the round number. Without that number,
+// two runs that evaluate the same model would share a `content`. The node would then refuse the
+// second sum if even one node were absent, which could end the job.
 func sumOf(work *Work, survivors []ed25519.PublicKey) sumID {
 	t, d := work.Task, work.Declared
 	switch {

@@ -19,37 +19,38 @@ import (
 
 // Policy restricts the jobs in which a node participates. The zero value allows all jobs.
 type Policy struct {
-	// the value "example" allows only differentially private jobs; implied by epsilon or user
+	// set to "example" to allow only differentially private jobs. Setting "epsilon" or "user" has
+	// the same effect
 	Protect string `json:"protect,omitempty" yaml:"protect"`
-	// column that identifies the users whom jobs must protect; if unset, protect and epsilon
-	// apply to individual rows
+	// column that identifies the users whom jobs must protect; if unset, the "protect" and
+	// "epsilon" settings apply to individual rows
 	User string `json:"user,omitempty" yaml:"user"`
 	// lifetime privacy budget of each row, across all jobs
 	Epsilon float64 `json:"epsilon,omitempty" yaml:"epsilon" usual:"no limit"`
 	// delta of the (epsilon, delta) guarantee
 	Delta float64 `json:"delta,omitempty" yaml:"delta" usual:"1e-5"`
-	// how jobs with shared noise are charged. With shared, they cost their stated epsilon, which
-	// holds only if the pinned peers are honest; this requires peers. With own, they cost the
-	// higher epsilon that holds without honest peers
+	// how much budget a job with shared noise costs. "shared" charges the job's stated epsilon,
+	// which holds only if the pinned peers are honest, and requires the "peers" setting. "own"
+	// charges a higher epsilon, which holds even without honest peers
 	Noise string `json:"noise,omitempty" yaml:"noise" usual:"own"`
-	// the value "allow" accepts HTTP rows and feedback without a key even though epsilon is counted
-	// per row; a row that is sent twice then spends epsilon twice
+	// set to "allow" to accept HTTP rows and feedback that have no key column, even if epsilon is
+	// counted per row. A row that is sent twice then spends epsilon twice
 	Keyless string `json:"keyless,omitempty" yaml:"keyless" usual:"refuse"`
 	// the node declines jobs whose minimum_cohort is smaller
 	MinimumCohort uint32 `json:"minimum_cohort,omitempty" yaml:"minimum_cohort"`
-	// the value "masked" allows only jobs with secure aggregation; implied by hide_among, colluders
-	// or peers
+	// set to "masked" to allow only jobs with secure aggregation. Setting "hide_among", "colluders"
+	// or "peers" has the same effect
 	Updates string `json:"updates,omitempty" yaml:"updates"`
 	// the node declines jobs that hide its update among fewer honest nodes than this
 	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`
-	// the node declines jobs that tolerate fewer than this many nodes colluding with malicious
-	// coordinators
+	// number of nodes that may be colluding with malicious coordinators; the node declines jobs
+	// that tolerate fewer
 	Colluders mechanism.Colluders `json:"colluders,omitempty" yaml:"colluders" usual:"1"`
-	// file that lists the trusted peers, one line from choir node fingerprint each. All other nodes
-	// count as colluders. The file is reread for every round
+	// file that lists the trusted peers. Each line is the output of "choir node fingerprint" on one
+	// peer. All other nodes count as colluders. The file is reread for every round
 	Peers string `json:"peers,omitempty" yaml:"peers"`
-	// largest fraction of a masked sum that this node's weight may make up, such as 0.6. The node
-	// leaves any round that could exceed it. Implies updates: masked
+	// upper limit on this node's share of the total weight in a masked sum, such as 0.6. The node
+	// leaves a round in which its share could be larger. Implies "updates: masked"
 	MaxShare float64 `json:"max_share,omitempty" yaml:"max_share" usual:"no limit"`
 }
 

@@ -28,7 +28,7 @@ type window struct {
 	began     time.Time
 	roundTrip time.Duration // time to the first acknowledgement
 	recent    []ack
-	bytes     uint64 // sum of the bytes acknowledged in w.recent
+	bytes     uint64 // total bytes acknowledged by the entries in `recent`
 	all       uint64
 	// inherited is the congestion window of the previous upload. It is used until this upload has
 	// received enough acknowledgements to measure its own.

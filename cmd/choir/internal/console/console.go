@@ -227,9 +227,9 @@ type response struct {
 	body   []byte
 }
 
-// fetch requests a page from each coordinator in turn, starting with the one that responded last,
-// and returns the first complete response. A coordinator may mark its page as possibly stale. Such
-// a page is returned only if no coordinator has an up-to-date page.
+// fetch requests a page from each coordinator in turn, and returns the first up-to-date response.
+// It starts with the coordinator that most recently supplied such a response. If every response is
+// marked as possibly stale, it returns the first of them.
 func (p *Proxy) fetch(ctx context.Context, page string) (*response, error) {
 	p.mu.Lock()
 	addresses := slices.Clone(p.addresses)

@@ -60,9 +60,8 @@ func (c Override) key() string {
 	return strings.TrimSpace(key)
 }
 
-// omits reports whether the override is a --set flag that changes a whole section of the experiment
-// without mentioning the given setting. The caller must have checked that the override applies to
-// that setting or to a section that contains it.
+// omits reports whether the override is a --set flag for a whole section that leaves out the
+// setting at `path`. The override's key must be `path` or one of its parent sections.
 func (c Override) omits(path string) bool {
 	_, value, _ := strings.Cut(c.Text, "=")
 	return c.Flag == "--set" && c.key() != path &&
@@ -121,8 +120,8 @@ func (e *Source) overridesData() bool {
 	return x.Data.AreRows()
 }
 
-// withoutSettings resets a built-in experiment to the default settings, for use with the user's own
-// data.
+// withoutSettings discards a built-in experiment's settings, so that the defaults apply. It is used
+// when the user runs the experiment on their own data.
 func (e *Source) withoutSettings(x simulate.Experiment) simulate.Experiment {
 	x = simulate.Experiment{Name: x.Name, Source: "the default settings of a job"}
 	if !slices.ContainsFunc(e.Overrides, func(c Override) bool {

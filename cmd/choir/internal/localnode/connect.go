@@ -8,9 +8,10 @@ import (
 )
 
 // connect connects to the node that is running in dir. If no node is running, it calls `open`
-// instead and returns a nil controller. `open` may fail because a node is just starting: a node
-// locks its directory before it accepts connections. After such a failure, connect therefore tries
-// to connect once more.
+// instead and returns a nil controller.
+//
+// If `open` fails, connect tries to connect once more. The cause may be a node that is just
+// starting, which locks its directory before it accepts connections.
 func connect(ctx context.Context, dir string, open func() error) (*node.Controller, error) {
 	control, err := node.Control(ctx, dir)
 	if !errors.Is(err, node.ErrNotRunning) {

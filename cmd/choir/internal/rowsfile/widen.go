@@ -79,13 +79,12 @@ func widened(c schemas.Column, draft *schemas.Column) schemas.Column {
 	return c
 }
 
-// KeepAliases returns a copy of a new schema, with the user's edits carried over from the table's
-// current schema (`held`). These edits are column aliases, ignored columns, and open categories
-// that have been closed. Without this, a nightly import that still passes the original schema file
-// would undo the edits.
+// KeepAliases returns a copy of `schema` that keeps the user's edits to the table's current schema
+// (`held`). The user may have added column aliases, ignored columns, or closed an open category. A
+// nightly import that still passes the original schema file would otherwise undo these edits.
 //
-// KeepAliases does not carry over columns or their values, because the node's store preserves those
-// itself.
+// KeepAliases does not copy columns or their values from `held`, because the node's store already
+// preserves them.
 func KeepAliases(held, schema *schemas.Schema) *schemas.Schema {
 	kept := *schema
 	kept.Columns = slices.Clone(schema.Columns)

@@ -99,9 +99,9 @@ func (c *Command) hasLeft() bool {
 	return left != nil
 }
 
-// countValuesAtAnyShop counts the file's rows for each value of the column that identifies the
-// shop. One shop's node is enough to supply the schema and the format options, so it tries the
-// shops in turn. It stops at the first success, or at an error in the file itself.
+// countValuesAtAnyShop counts how many of the file's rows belong to each shop. Reading the file
+// needs a schema and format options, which any shop's node can supply. The function therefore tries
+// the nodes in turn, until one succeeds or the file itself proves invalid.
 func countValuesAtAnyShop(
 	ctx context.Context, t *cli.Terminal, each []*Command,
 ) (_ map[string]int, first error) {

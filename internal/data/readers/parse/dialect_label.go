@@ -14,22 +14,22 @@ import (
 // these words during earlier imports. They are ignored if the file turns out to use standard
 // boolean values.
 //
-// Both words are required. With only the word for true, every other text would be read as false,
-// even in a file that does not use the custom words at all.
+// The words are used only if both are known. If only the word for true were known, every other text
+// would be read as false, even in a file that does not use the custom words.
 type labelWords struct {
 	yes, no string // the words for true and false from earlier imports; empty if unused
 	usedYes bool
 	usedNo  bool
-	// standard counts votes on how the file writes its label. Each of the first rows adds 1 if it
-	// suggests standard booleans, and subtracts 1 if it suggests the custom words from earlier
-	// imports.
+	// `standard` is positive if the file seems to use standard booleans for its label. Each of the
+	// file's first rows casts a vote: +1 for standard booleans, or -1 for the custom words from
+	// earlier imports.
 	standard int
 	conflict error
 }
 
-// matchCase corrects the letter case of text to that of a saved label value. It does so only if
-// both saved values are also standard booleans, and otherwise returns text unchanged. Without this,
-// "Nein" would be read as false in a table where "nein" means true.
+// matchCase returns the table's custom word for true or false if `text` differs from that word only
+// in case. Otherwise "Nein" would be read as false in a table where "nein" means true. It returns
+// `text` unchanged unless both custom words are also standard booleans.
 func (w *labelWords) matchCase(text string) string {
 	for _, own := range []string{w.yes, w.no} {
 		if text != own && strings.EqualFold(text, own) && schemas.IsBoolean(w.yes) &&
@@ -40,9 +40,9 @@ func (w *labelWords) matchCase(text string) string {
 	return text
 }
 
-// means reports whether the table's custom words for true and false, read as standard booleans,
-// equal the first and the second argument. For example, means(false, true) detects reversed words,
-// as in a table that uses "no" for true and "yes" for false.
+// means reports whether the table's two custom words are standard booleans with the given values.
+// `yes` is the expected value of the word for true, and `no` is that of the word for false. For
+// example, means(false, true) detects a table that uses "no" for true and "yes" for false.
 func (w *labelWords) means(yes, no bool) bool {
 	ordinary := dialects.OddForms{Positive: dialects.StandardLabels}
 	first, known := readLabel(ordinary, w.yes)
@@ -82,9 +82,9 @@ func (w *labelWords) read(text string) (string, error) {
 	}
 	err := usererr.WithKind(fmt.Errorf("%s is neither %s (true) nor %s (false)",
 		schemas.Quoted(text), schemas.Quoted(w.yes), schemas.Quoted(w.no)), validate.ErrLabelWords)
-	// The file probably encodes labels differently from earlier imports. For example, it has a 0
-	// although the saved values are 1 and 2. Rows that were already read may be wrong, so record a
-	// conflict that rejects the whole file.
+	// The file probably encodes labels differently from earlier imports. For example, it has the
+	// label 0, but earlier imports used 1 and 2. The rows read so far may then have the wrong
+	// labels, so record a conflict, which rejects the whole file.
 	if schemas.IsBoolean(text) && (schemas.IsBoolean(w.yes) || schemas.IsBoolean(w.no)) {
 		w.conflict = err
 	}

@@ -242,7 +242,8 @@ func (tx *Tx) applyBlock(d blockDelta) error {
 }
 
 // loseBlock adds block d and marks it as damaged. It is called when the journal changes a block
-// that is missing from the directory, which means that the block's earlier rows are lost.
+// that the store's block directory does not list. The rows that the block held before the change
+// are then lost.
 func (tx *Tx) loseBlock(d blockDelta) (err error) {
 	damaged := *d.Block
 	damaged.body, err = tx.stage(nil)

@@ -163,8 +163,8 @@ func isAt(f *os.File, path string) bool {
 }
 
 // prepare initialises a new store or loads an existing one. It then completes any interrupted
-// operations, such as a migration or the destruction of a key. A full disk prevents the store from
-// opening only if the store still has to be created or migrated.
+// operations, such as a migration or the destruction of a key. It tolerates a full disk, unless the
+// store still has to be created or migrated.
 func (db *DB) prepare(fresh bool) error {
 	var missing error
 	db.keys, missing = openKeyFile(filepath.Join(filepath.Dir(db.path), KeysFileName), db.box)
@@ -177,8 +177,8 @@ func (db *DB) prepare(fresh bool) error {
 	if err != nil && !diskspace.IsFull(err) {
 		return err
 	}
-	// If the key file is missing, the creation of the store may have been interrupted. In that
-	// case, treat the store as new, so that missing bbolt buckets are not an error.
+	// A missing key file may mean that the creation of the store was interrupted. Treat a store
+	// without a key file as new, so that missing bbolt buckets are not an error.
 	if err := db.upgradeLayout(fresh || missing != nil, missing); err != nil {
 		return err
 	}
@@ -204,10 +204,11 @@ func (db *DB) prepare(fresh bool) error {
 	return nil
 }
 
-// upgradeLayout creates the bbolt buckets of the current file format if the store is new or has the
-// previous format (version 2). It returns an error if required buckets are absent or the format is
-// not supported. If the key file does not exist, `missing` is the error from opening it; otherwise
-// it is nil.
+// upgradeLayout creates the bbolt buckets of the current file format. It does so for a new store,
+// and for a store in the previous format (version 2). It returns an error if required buckets are
+// absent or the format is not supported.
+//
+// `missing` is nil if the key file exists. Otherwise it is the error from opening that file.
 func (db *DB) upgradeLayout(fresh bool, missing error) error {
 	found := ""
 	err := db.view(func(btx *bbolt.Tx) error {

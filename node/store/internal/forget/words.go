@@ -17,8 +17,8 @@ type Words struct {
 // list tracks which entries of one column's vocabulary (its categories or listed ids) are in use.
 type list struct {
 	column int
-	// Rows store vocabulary entries as numbers, which start at `first`. This is 1 for an id column
-	// and 0 for other columns.
+	// `first` is the number with which rows refer to the first vocabulary entry. It is 1 for an id
+	// column and 0 for other columns.
 	first float64
 	// places lists the indexes in a row at which the vocabulary's entries can occur. These indexes
 	// cover the column itself and any history columns built from it.

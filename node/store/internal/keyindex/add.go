@@ -63,7 +63,8 @@ type reader struct {
 	next int
 }
 
-// fill loads the next page of r into r.left, which stays empty at the end of the run.
+// fill loads the reader's next page of entries into r.left. If the reader has no more pages, r.left
+// stays empty.
 func (w *writer) fill(r *reader) (err error) {
 	if r.next == r.pages() {
 		w.values.Remove(w.fencesName(r.run))

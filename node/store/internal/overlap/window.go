@@ -4,9 +4,9 @@ import "math/bits"
 
 const (
 	stretch = 64 // window length in rows
-	// A window (a sequence of consecutive rows) is informative if at least this many of its rows
-	// differ from the row before them. There are about 2^57 ways to arrange that many changes in a
-	// window, so two informative windows are unlikely to be equal by coincidence.
+	// A window is a sequence of consecutive rows. It is compared with other files only if at least
+	// `varied` of its rows differ from the preceding row. Those rows can be placed in about 2^57
+	// ways, so two such windows are unlikely to be equal by coincidence.
 	varied = 24
 	base   = 0x9e3779b97f4a7c15
 )
@@ -16,15 +16,16 @@ type window struct {
 	rows    [stretch]uint64
 	n       uint64
 	hash    uint64
-	leaving uint64 // multiplier of the oldest row in the hash
+	leaving uint64 // factor by which the oldest row is multiplied when it is removed from the hash
 	changes uint64 // one bit per row; set if it differs from the preceding row
 }
 
 // add advances the window by one row and returns the window's hash. The second result is true if
 // this window should be compared with the windows of other files.
 //
-// A window qualifies only if its rows differ enough (see the constant `varied`). A quarter of those
-// windows are then selected by their hash, so that equal windows are selected in every file.
+// Windows with too many repeated rows are never compared (see the constant `varied`). Of the rest,
+// a quarter are sampled. The sampling depends only on the hash, so every file makes the same choice
+// for the same rows.
 func (w *window) add(row uint64) (hash uint64, telling bool) {
 	if w.n == 0 {
 		w.leaving = 1

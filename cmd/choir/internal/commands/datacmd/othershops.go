@@ -43,9 +43,9 @@ func checkOtherShops(
 		case found.err != nil:
 			findings = append(findings,
 				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
-		// This shop has rows without a customer id, which may belong to the customer. Report them
-		// only if the customer was not found in the first shop. Otherwise they probably belong to
-		// unrelated guests.
+		// This shop has rows without a customer id. If the first shop has no data for the customer,
+		// these rows may be the customer's, so report them. If it does have data, they probably
+		// belong to unrelated guests.
 		case found.ownerless && own.found == "":
 			findings = append(findings, fmt.Sprintf("shop %s has rows without a customer id, which may "+
 				"belong to this customer", shop.Name))

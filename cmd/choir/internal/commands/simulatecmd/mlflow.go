@@ -24,9 +24,10 @@ type tracker struct {
 	round int         // the last round that was logged
 }
 
-// start opens the MLflow run if it is not open yet. If the simulation has started (`begun`) and has
-// an output directory, the MLflow run's ID comes from that directory. This lets --resume continue
-// the same MLflow run. In all other cases, the ID is random.
+// start opens the MLflow run if it is not open yet. `begun` is true if the simulation has started.
+//
+// A started simulation with an output directory takes its MLflow run ID from that directory, so
+// that --resume continues the same MLflow run. Any other simulation gets a random ID.
 func (t *tracker) start(begun bool) {
 	if t.run != nil {
 		return

@@ -46,18 +46,18 @@ func contentsOf(n *node.Node, status *node.Status, table string) nodeContents {
 	return s
 }
 
-// reconcile compares a shop's entry in up.json (the record of what choir up has imported) with the
-// data that the shop's node really has. It returns the corrected entry. The schema argument is the
-// digest of the schema file.
+// reconcile corrects a shop's entry in up.json, the file in which `choir up` records its imports.
+// It compares the entry with the data on the shop's node, and returns the corrected entry. `schema`
+// is the digest of the schema file.
 func (d *deployment) reconcile(s *shop, schema string) (importState, error) {
 	recorded, listed := d.state.Shops[s.Name]
 	had, tables := recorded, s.initial.tables
 	damaged := slices.IndexFunc(tables, func(t store.Table) bool { return t.Damaged != "" })
 	switch {
 	case slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == d.schema.Name }):
-		// The job's table exists, but it may be an empty replacement for a lost table. Assume so if
-		// up.json marks the table as lost or has no entry for the shop. In that case, treat the
-		// table as lost until a file is imported into it.
+		// The job's table exists, but it may be an empty replacement for a lost table. That is
+		// suspected if up.json marks the table as lost, or has no entry for the shop. A suspect
+		// table counts as lost until a file is imported into it.
 		if had.Lost && s.initial.importedFile && !slices.Contains(s.initial.files, had.Rows) {
 			d.warn(d.refilledTableWarning(s))
 		}
@@ -93,8 +93,8 @@ func (d *deployment) lostTableWarning(s *shop) error {
 		"--node %s BACKUP. If you have no backup, restart choir up with --reimport %[1]s", s.Name))
 }
 
-// refilledTableWarning returns the warning that a shop's table was lost and its data file has not
-// been imported again, although other files have. The warning is shown only once.
+// refilledTableWarning returns the warning for a shop whose table was lost and has since received
+// other files, but not the shop's original data file. The warning is shown only once.
 func (d *deployment) refilledTableWarning(s *shop) error {
 	err := fmt.Errorf("shop %s: the table was lost. Other files have been imported since then, but "+
 		"%s has not been imported again. Unless you have restored a backup, the earlier rows are "+
