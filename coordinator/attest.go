@@ -63,14 +63,15 @@ type attester struct {
 	latest atomic.Pointer[attestedHead]
 }
 
-// run keeps the signed log head up to date. Nodes accept some audit records only with a proof that
-// the record was committed. These are releases, erasure orders, recall orders, and commands to
-// regroup a masked job's fixed sets. Whenever such a record is added or the roster changes, run has
-// the coordinators sign a new log head.
+// run keeps the signed log head up to date. Nodes need a signed head as proof that the following
+// audit records were committed: releases, erasure orders, recall orders, and commands to regroup a
+// masked job's fixed sets. Whenever such a record is added or the roster changes, the coordinators
+// are asked to sign a new head.
 func (a *attester) run(ctx context.Context) {
 	releases, read, lastReported := map[releaseName]uint64{}, uint64(0), ""
-	// `regrouped` is the size of the audit log up to and including the latest "regroup" command. A
-	// signed log head must cover that many records to prove the command to nodes.
+	// `regrouped` is the number of audit records up to and including the latest command to regroup
+	// a job's fixed sets. To prove that command to nodes, a signed log head must cover all these
+	// records.
 	regrouped := uint64(0)
 	for ctx.Err() == nil {
 		changed := a.replica.Changed()
@@ -115,9 +116,9 @@ func (a *attester) run(ctx context.Context) {
 	}
 }
 
-// signedHead asks all coordinators concurrently to sign the head of the audit log in s. It returns
-// that head with the signatures sorted by name, or an error if fewer than a majority sign. `enough`
-// is the number of signatures to wait for.
+// signedHead asks all coordinators concurrently to sign the head of the audit log in s. `enough` is
+// the number of signatures to wait for. The returned head has its signatures sorted by coordinator
+// name. It is an error if fewer than a majority of the coordinators sign.
 func (a *attester) signedHead(
 	ctx context.Context, s *state.State, enough int,
 ) (audit.Head, error) {
@@ -170,9 +171,9 @@ func (a *attester) signHead(h audit.Head) audit.Signature {
 		Signature: seal.Sign(a.key(), audit.DomainHead, h.Message())}
 }
 
-// collectSignatures requests each coordinator's signature over a log head, and returns the
-// signatures keyed by coordinator name. `enough` is the number of signatures to wait for. The
-// function also returns once all requests have finished. The error lists the requests that failed.
+// collectSignatures asks each coordinator to sign a log head, and returns the signatures by
+// coordinator name. It returns as soon as it has the required number of signatures (`enough`), or
+// when all requests have finished. The error lists the requests that failed.
 func (a *attester) collectSignatures(
 	ctx context.Context, s *state.State, h audit.Head, enough int,
 ) (map[string][]byte, error) {

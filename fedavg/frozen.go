@@ -7,10 +7,10 @@ import (
 	"choir.example/model"
 )
 
-// trainableRanges lists the ranges of a model's parameters that are trained by gradients. This
-// excludes frozen layers, and parameters that are computed by counting. The concatenation of these
-// ranges is called the trainable vector. Strategies, rules and updates work only on that vector, so
-// they cannot change the other parameters.
+// trainableRanges lists the ranges of a model's parameters that are trained by gradients. It
+// excludes frozen layers, and parameters that are computed by counting. The concatenation of the
+// ranges is called the trainable vector. Strategies, aggregation rules and updates work only on
+// that vector, so they cannot change the other parameters.
 type trainableRanges []model.Range
 
 // trainable returns the trainable ranges of a model with the given number of parameters.

@@ -35,8 +35,8 @@ func (a *Algorithm) learner(round uint64) learner {
 }
 
 func (a *Algorithm) tally(round uint64) family.Tally {
-	// Network may be nil on the server, where most strategies do not need it. The round then counts
-	// as ordinary gradient training.
+	// a.Network may be nil on the server, where most strategies do not need it. Without a network,
+	// treat the round as ordinary gradient training.
 	if a.Network == nil {
 		return nil
 	}

@@ -44,8 +44,9 @@ func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.Poll
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastAnnounced(),
 	}
 	req.Roster = n.member.KnownRoster()
-	// The node needs a valid permission to report the metrics of its releases. Permissions arrive
-	// in poll replies, so if the node has none, ask the coordinator to reply soon.
+	// The node may report the metrics of its releases only while it has a valid permission from a
+	// coordinator. Permissions arrive in poll replies. If the node has none, ask the coordinator to
+	// reply soon.
 	if len(req.Versions) > 0 && !n.permission.Load().isValid() {
 		req.WaitMs = uint64(minPoll.Milliseconds())
 	}
@@ -61,8 +62,9 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResu
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
 	req := n.pollRequest(finished)
-	// Skip the poll if a masked update is already waiting to be uploaded. Such an update normally
-	// cancels the poll, but this one may have become ready before the call to beforePoll.
+	// Skip the poll if a masked update is already waiting to be uploaded. An update that becomes
+	// ready after the call to beforePoll cancels the poll. This check catches an update that became
+	// ready earlier.
 	if n.sessions.NextUpload() != nil {
 		return nil
 	}
@@ -136,9 +138,9 @@ func (n *Node) handlePollReply(
 	}
 }
 
-// waitIdle sleeps after a poll that led to no completed work. It returns early if the node has
-// something to report that a round may be waiting for: a declined task, a masked update, or a call
-// to Pause, TrainNow or Resume.
+// waitIdle sleeps after a poll that led to no completed work. It returns early if the node has news
+// that a round may be waiting for. That is the case if the node has declined a task or has a masked
+// update to send, or if Pause, TrainNow or Resume is called.
 func (n *Node) waitIdle(ctx, sameMode context.Context, reply *choirv1.PollReply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -34,14 +34,14 @@ type asyncEngine struct {
 	global    []float32
 	state     [][]float32 // state that the strategy keeps between updates of the global model
 	version   int         // number of times that the global model has been updated
-	running   taskQueue   // unfinished trainings and scheduled searches for available nodes
+	running   taskQueue   // nodes that are training, and timers to look for available nodes
 	busy      []bool      // whether each node is training, by node index
 	started   uint64      // number of local trainings started so far
 	lastStart float64     // clock time at which the last node started
 	buffer    *fedavg.Sum
-	// `arrived` holds the updates that have been received but not yet added to `buffer`. A
-	// simulated attack or a robust aggregation rule needs to see all updates of a round together.
-	// With either of them, updates wait here until the round is complete.
+	// `arrived` holds the updates that have been received but not yet added to `buffer`. If the
+	// experiment has an attack or a robust aggregation rule, updates stay here until the round is
+	// complete. Both features need to see all updates of a round together.
 	arrived        []*asyncTask
 	pendingSummary roundSummary // statistics collected since the global model was last updated
 }

@@ -40,11 +40,11 @@ func robustName(s fedavg.RobustSettings) string {
 }
 
 // robustAttacks returns the scenarios of the robustness experiments: no attack, and several attacks
-// by four Byzantine nodes. Each is one column of the results table.
+// by four Byzantine nodes. Each scenario is one column of the results table.
 //
-// The ALIE attack ("A Little Is Enough") shifts updates by 1.5 standard deviations. This is the
-// value in its paper, although the paper has more Byzantine nodes. The sign-flip attack is scaled
-// so that four Byzantine nodes outweigh sixteen honest nodes.
+// The ALIE attack ("A Little Is Enough") shifts updates by 1.5 standard deviations. The ALIE paper
+// uses the same shift, but with more Byzantine nodes. The sign-flip attack is scaled so that four
+// Byzantine nodes outweigh sixteen honest nodes.
 func robustAttacks() []attack.Settings {
 	const byzantine = 4
 	return []attack.Settings{

@@ -28,9 +28,8 @@ type sampledNode struct {
 	participant
 	nodeOutcome
 	sends bool // true if the node sends an update, even a late one
-	// dropoutStep names the step of a masked round at which the node drops out. It is set only if
-	// the node drops out after the first step, in which nodes send their keys. Otherwise, it is
-	// empty.
+	// dropoutStep names the step of a masked round at which the node drops out. It is empty unless
+	// the node drops out after it has sent its keys.
 	dropoutStep string
 	// arrivalTime is when the node's update arrives, in seconds since the start of the round.
 	arrivalTime float64
@@ -251,13 +250,13 @@ func (c *cohortSampler) available(clock float64) []string {
 	return names
 }
 
-// candidates returns the nodes to make available to real coordinators in a round, so that they
-// sample the cohort that the experiment has planned. Normally, the coordinators sample exactly as
-// the experiment does, and the result is all available nodes. If they would sample differently, the
-// result is only the planned cohort.
+// candidates returns the nodes to make available in a round of an experiment with real
+// coordinators. The aim is that the coordinators sample the cohort that the experiment has planned.
+// Normally they sample exactly as the experiment does, so the result lists all available nodes.
+// Otherwise it lists only the planned cohort.
 func (c *cohortSampler) candidates(m *participation) (names []string) {
-	// With fixed sets of nodes, real coordinators would not reproduce the experiment's cohort,
-	// because they would form different sets.
+	// If the experiment uses fixed sets, real coordinators would divide the nodes into different
+	// sets than the experiment did. They would then sample a different cohort.
 	sets := c.trial.fixedSets() != nil || c.trial.groupsAreSets(1)
 	if _, same := c.selector.(seedSelector); same && !sets {
 		return c.available(m.begin)
@@ -268,8 +267,8 @@ func (c *cohortSampler) candidates(m *participation) (names []string) {
 	return names
 }
 
-// overSelected returns the number of nodes to sample for a round that needs goal updates. It
-// increases the goal by the given over-selection fraction, up to the size of the fleet.
+// overSelected returns the number of nodes to sample for a round that needs `goal` updates. The
+// result is the goal increased by the fraction `over`, but at most the size of the fleet.
 func overSelected(goal int, over float64, fleet int) int {
 	return min(int(math.Ceil(float64(goal)*(1+over)-1e-9)), fleet)
 }

@@ -39,9 +39,10 @@ func CheckSpec(s *choirv1.JobSpec) error {
 		_, err := jobspec.Parse(s, nil)
 		return cmp.Or(checkQuerySpec(s), err)
 	}
-	// The following rules may change between versions of choir. Apply therefore does not enforce
-	// them, because all replicas must reach the same result. If a job that violates them gets into
-	// the Raft log anyway, it fails when it reaches the affected step.
+	// The following rules may change between versions of choir. State.Apply does not enforce them,
+	// because replicas with different versions must reach the same result. A job that breaks one of
+	// these rules could therefore still get into the Raft log. Such a job fails later, while it
+	// runs.
 	if err := checkTask(s); err != nil {
 		return err
 	}
@@ -132,8 +133,8 @@ func fieldError(s *choirv1.JobSpec, field, format string, args ...any) error {
 
 // fieldRange is the allowed range of one field of a job.
 type fieldRange struct {
-	// The field is given as a dotted path, such as "stop_early.patience". Error messages show the
-	// dots as colons.
+	// `field` is the dotted path of a job setting, such as "stop_early.patience". Error messages
+	// show the dots as colons.
 	field     string
 	value     float64
 	low, high float64
@@ -142,9 +143,9 @@ type fieldRange struct {
 // checkRunnable checks the rules that State.Apply enforces for a job. If `inside` is true, it also
 // validates the job's schema and network layers.
 //
-// From protocol version 2 on, Apply skips that validation. The rules for schemas and layers change
-// between versions of choir, so replicas with different versions could otherwise disagree about a
-// log entry.
+// From protocol version 2 on, State.Apply does not validate schemas and layers, because the rules
+// for them change between versions of choir. Replicas with different versions could otherwise
+// disagree about whether a log entry is valid.
 func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	if err := CheckName("job", s.Name); err != nil {
 		return err
@@ -306,8 +307,8 @@ func releaseBounds(s *choirv1.JobSpec) []fieldRange {
 }
 
 // maxAlgorithmBytes is the maximum size of an algorithm's settings, which are stored in the Raft
-// log and sent in every task. maxLargeAlgorithmBytes applies from protocol version 3 on, where the
-// settings may list the many layers of an imported network.
+// log and sent in every task. From protocol version 3 on, the limit is maxLargeAlgorithmBytes
+// instead, because the settings may list the many layers of an imported network.
 const (
 	maxAlgorithmBytes      = 16 << 10
 	maxLargeAlgorithmBytes = 40 << 10

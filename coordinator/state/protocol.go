@@ -21,9 +21,11 @@ import (
 func (s *State) Speaks() uint32 { return protocol.Of(s.Protocol) }
 
 // fieldFeatures maps each field of a Raft command to the protocol feature that introduced it.
-// Fields that are not listed are allowed in every protocol version. The adopt_protocol field is
-// deliberately not listed, because it must be usable before the version that it activates. Every
-// new field must be added here, or TestNewFieldsHaveAVersion fails.
+// Fields that are not listed are allowed in every protocol version. Every new field must be added
+// here, or TestNewFieldsHaveAVersion fails.
+//
+// The adopt_protocol field is deliberately not listed. It activates a new protocol version, so it
+// must be allowed while the old version is still in use.
 var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.JobSpec.protocol":        protocol.NodeRequirements,
 	"choir.v1.JobSpec.present_percent": protocol.NodeRequirements,
@@ -289,9 +291,8 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
 	needed := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
-	// A job that disables the student model needs a newer protocol version on the coordinators
-	// only. The check is therefore here and not in SpecNeeds, which returns the version that nodes
-	// need.
+	// A job that disables the student model needs newer coordinators, but not newer nodes. This
+	// check is therefore not in SpecNeeds, which returns the protocol version that nodes need.
 	if jobspec.DisablesStudent(spec) {
 		return max(needed, protocol.PredictionGates.Version())
 	}
@@ -306,9 +307,9 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 		protocol.ImportedModels.NeededIf(s.GetImported()),
 		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
-	// This branch deliberately leaves out jobspec.StudentNeeds, the protocol version that the
-	// student model requires. Adding it could reject a job that an existing Raft log has already
-	// accepted. That log could then no longer be replayed.
+	// This branch deliberately ignores the protocol version that the student model requires
+	// (jobspec.StudentNeeds). Requiring that version could invalidate a job that is already in a
+	// Raft log, and the log could then no longer be replayed.
 	if later > protocol.Oldest {
 		return max(base, later)
 	}

@@ -27,9 +27,9 @@ func (r Restoration) number() uint64 {
 	return r.Numbers[len(r.Numbers)-1]
 }
 
-// LostIn checks whether an attempt that is missing from the log was lost when the federation was
-// restored from a backup. If so, it returns the sequence number of that restore. Otherwise it
-// returns 0, which means that the attempt may still be opened later.
+// LostIn takes the number of an attempt that is missing from the log. If the attempt was lost in a
+// restore from backup, LostIn returns that restore's sequence number. Otherwise it returns 0, and
+// the attempt may still be opened later.
 func (s *State) LostIn(attempt uint32) uint64 {
 	for _, number := range s.Restored.Numbers {
 		if number > audit.RestoreOf(attempt) {
@@ -84,10 +84,12 @@ func (t *transition) restoreCluster(c *choirv1.RestoreCluster) error {
 	return nil
 }
 
-// restoreJob updates one job after a restore from backup. It abandons the job's open round, which
-// does not count as a failed attempt. It also advances the attempt numbers beyond any that nodes
-// may have seen before the restore. The reason for abandoning the round is stored in the state and
-// the audit log, so its text must not be reworded.
+// restoreJob updates one job after a restore from backup. It abandons the job's open round, without
+// counting a failed attempt. It also skips all attempt numbers that nodes may have seen before the
+// restore.
+//
+// Do not reword the reason for abandoning the round. That text is stored in the state and the audit
+// log.
 func (t *transition) restoreJob(name string, restore uint64) error {
 	j, err := t.editJob(name)
 	if err != nil {

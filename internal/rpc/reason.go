@@ -104,9 +104,9 @@ func HasCode(err error, code codes.Code) bool {
 // status code and reason are preserved.
 func RemoteError(err error) error {
 	s := status.Convert(err)
-	// Rebuild the message from the server's structured reason, using this version's wording. Keep
-	// the message if err wraps another error, because it then includes context that the caller
-	// added.
+	// Rebuild the message from the server's structured reason, in the wording of this version of
+	// choir. If err wraps another error, keep the original message, because it includes context
+	// that the caller added.
 	if p := s.Proto(); p != nil && errors.Unwrap(err) == nil {
 		p.Message = Cause(err).String()
 		s = status.FromProto(p)
@@ -119,8 +119,8 @@ type remoteError struct{ status *status.Status }
 func (s remoteError) Error() string              { return s.status.Message() }
 func (s remoteError) GRPCStatus() *status.Status { return s.status }
 
-// RetryAfterError returns the error with which a busy server asks the caller to keep its connection
-// and retry after d.
+// RetryAfterError returns the error that a busy server sends. It asks the caller to keep its
+// connection open and to retry after the delay d.
 func RetryAfterError(d time.Duration, text string) error {
 	s := status.New(codes.ResourceExhausted, text)
 	if with, err := s.WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(d)}); err == nil {

@@ -43,8 +43,8 @@ func (cfg DistilConfig) reportStage(format string, args ...any) {
 	}
 }
 
-// maxValues limits the number of float32 values in the training rows, and in the teacher's outputs,
-// to 1 GiB each.
+// maxValues is the number of float32 values that fit in 1 GiB. The training rows and the teacher's
+// outputs are each limited to this size.
 const maxValues = 1 << 28
 
 // check returns an error if a setting is out of range. The width argument is the number of values
@@ -262,8 +262,8 @@ func (cfg DistilConfig) student(
 	return network, learning, err
 }
 
-// architecture returns the student's architecture with the loss of the finished model, not the
-// soft-target loss used for training.
+// architecture returns the architecture of the finished student. Its loss is the one that the
+// finished model uses, not the soft-target loss that is used during distillation.
 func (cfg DistilConfig) architecture(
 	teacher *model.Network, input []int,
 ) (spec model.Spec, err error) {
@@ -303,8 +303,8 @@ func canUndoTemperature(network *model.Network) bool {
 	return last.Kind == "dense" && last.Activation == ""
 }
 
-// undoTemperature multiplies the output layer by the temperature, because the student was trained
-// on logits that were divided by it.
+// undoTemperature multiplies the parameters of the student's output layer by the temperature. This
+// restores the scale of the logits, which were divided by the temperature for training.
 func undoTemperature(network *model.Network, params []float32, temperature float32) {
 	if temperature == 1 {
 		return

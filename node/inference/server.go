@@ -41,7 +41,7 @@ type Server struct {
 	http            *http.Server
 	grpc            *grpcServer // nil if not configured
 	deps            Deps
-	remote          bool     // reachable from other machines
+	remote          bool     // true if other machines can reach the server
 	requireToken    bool     // require the token even on loopback
 	origins         []string // allowed web origins
 	token           token
@@ -89,8 +89,8 @@ type release struct {
 	// unseen counts the unknown input values in requests. If the model's next release has the same
 	// schema, it continues to use this counter.
 	unseen *unseenCounter
-	// extended caches a schema that combines the release's schema with the table's schema. The
-	// server needs it to store complete rows when feedback arrives.
+	// `extended` caches the combination of the release's schema and the table's schema. The server
+	// needs this combined schema to store complete rows when feedback arrives.
 	extended extendedSchema
 
 	// toStore and extendedToStore cache the conversions of a prediction's rows to the table's
@@ -218,8 +218,8 @@ func (s *Server) Start() (stop func()) {
 	}
 }
 
-// StartHTTP runs serve in the background until stop is called. stop gives requests in progress two
-// seconds to finish.
+// StartHTTP runs the `serve` callback in the background, and returns a function that stops the
+// server. That function gives requests in progress two seconds to finish.
 func StartHTTP(log *slog.Logger, what string, h *http.Server, serve func() error) (stop func()) {
 	done := make(chan struct{})
 	go func() {
@@ -246,9 +246,9 @@ func CloseListener(l net.Listener) error {
 	return nil
 }
 
-// These constants give predictions priority over training. After running for the duration
-// `trainingSlice`, training pauses until no prediction is in progress. `trainingWaits` is the
-// longest pause, so that training still makes progress under heavy load.
+// These constants give predictions priority over training. Training runs for one time slice
+// (trainingSlice), and then pauses until no prediction is in progress. The pause has a time limit
+// (trainingWaits), so that training still makes progress under heavy load.
 const (
 	trainingSlice = 500 * time.Microsecond
 	trainingWaits = 4 * time.Millisecond
@@ -330,8 +330,8 @@ func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	// The error can be ignored, because the release has passed SelfTest, which makes the same call.
 	release.predictor, _ = predictor.New(m)
 	release.outputSpecs = s.deps.Replies.add(release.predictor.Outputs())
-	// For a recommender, load the customers' past items. Do this as late as possible: a row that is
-	// stored after this load, but before the release is served, forces a full reload.
+	// For a recommender, load the customers' past items. Do this as late as possible. If a row is
+	// stored between now and the moment when serving starts, all past items must be loaded again.
 	release.histories = s.newHistories(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -46,7 +46,7 @@ func (sn *Snapshot) AfterErase(f func()) (stop func() bool) { return sn.base.Aft
 
 // Box returns an encryption key for data that is derived from the snapshot's rows and stored
 // outside the store. The key is destroyed as soon as any row is destroyed or the table is dropped.
-// Different values of the purpose argument give different keys.
+// Each value of `purpose` gives a different key.
 func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) { return sn.base.Box(purpose) }
 
 // Now returns the current time of the clock that sets Meta.Arrived.
@@ -56,7 +56,7 @@ func (sn *Snapshot) Now() time.Time { return sn.table.Now() }
 // it.
 func (sn *Snapshot) Schema() *schemas.Schema { return sn.base.State().Schema }
 
-// Revision returns the store's Revision at the time of the snapshot.
+// Revision returns the value that Store.Revision had when the snapshot was taken.
 func (sn *Snapshot) Revision() uint64 { return sn.base.State().Revision }
 
 // Count returns the number of rows in a split.

@@ -37,8 +37,8 @@ type Tables struct {
 	changed chan struct{}
 	// slots has one element per table directory. Writers replace the slice instead of modifying it.
 	slots atomic.Pointer[[]*slot]
-	// first is the store whose files are directly in the node's directory. It is nil if that store
-	// could not be opened.
+	// `first` is the store whose files are directly in the node's directory, not in a subdirectory.
+	// It is nil if that store could not be opened.
 	first  atomic.Pointer[Store]
 	latest atomic.Pointer[string] // name of the default table; see Find
 
@@ -150,8 +150,8 @@ func namesOf(slots []*slot) string {
 // Find returns the named table. An empty name selects the default table, which is normally the
 // node's only table. If there is no table yet, the error is ErrNoSchema.
 //
-// If several schemas were set while no table had rows, the table whose schema was set last is the
-// default. It stays the default until another table gets rows.
+// If several tables were created before any of them had rows, the default is the one whose schema
+// was set last. It stays the default until another table gets rows.
 func (t *Tables) Find(name string) (*Store, error) {
 	s, err := t.find(name)
 	if err != nil {
@@ -193,8 +193,9 @@ func (t *Tables) Main() *Store {
 // For returns the table that has the same name as the given schema. It returns ErrNoTable only if
 // that table certainly does not exist.
 //
-// If the node's first table is too damaged to open, its name is unknown, so it could be the
-// requested table. In that case, the error is the one from opening the damaged table.
+// The node's first table may be too damaged to open. Its name is then unknown, so it could be the
+// requested table. If no other table matches, the error is therefore the one from opening the
+// damaged table.
 func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	if s := cmp.Or(t.named(schema.Name), t.nameless()); s != nil {
 		return s.open()
@@ -202,8 +203,8 @@ func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	return t.Find(schema.Name)
 }
 
-// nameless returns the node's first table if that table could not be opened, which means that its
-// name is unknown. Otherwise it returns nil.
+// nameless returns the table whose name is unknown, or nil if there is none. Only the node's first
+// table can have an unknown name, and only if it could not be opened.
 func (t *Tables) nameless() *slot {
 	for _, s := range *t.slots.Load() {
 		if s.first && s.store == nil {
@@ -297,12 +298,12 @@ func (t *Tables) noteChange() {
 	}
 }
 
-// SetSchema is like Store.SetSchema for the table called `name`, and creates that table if
-// necessary. The schema takes the table's name.
+// SetSchema sets the schema of the table called `name`, as Store.SetSchema does, and creates that
+// table if necessary. The schema is renamed to match the table.
 //
-// If `name` is empty, the schema's own name is used. If this would create a table with the same
-// columns as an existing one, SetSchema returns ErrWhichTable. This prevents accidental duplicates,
-// because schemas drafted from daily exports have a different name each day.
+// An empty `name` selects the table that has the schema's name. If that table does not exist but
+// another one has the same columns, SetSchema returns ErrWhichTable. This prevents accidental
+// duplicate tables, because schemas drafted from daily exports have a different name each day.
 func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -344,8 +345,8 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 	return known, &renamed, nil
 }
 
-// set sets the schema of an existing table (known), or creates a new table if known is nil. The
-// caller must hold t.mu.
+// set changes the schema of the existing table `known`. If `known` is nil, it creates a new table
+// with the schema. The caller must hold t.mu.
 func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
 		return nil, fmt.Errorf("create table %s: the unreadable table in %s may have the same name; "+

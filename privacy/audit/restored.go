@@ -30,8 +30,8 @@ const (
 )
 
 // NumbersAfter returns the value at which attempt and release numbers start after a restore from
-// backup. The argument is the restore's sequence number, starting at 1. It is 0 if there was no
-// restore, and the result is then 0 too.
+// backup. `restore` is the restore's sequence number, starting at 1. If there has been no restore,
+// both the argument and the result are 0.
 func NumbersAfter(restore uint64) uint64 { return restore * numbersStep }
 
 // EntryOf returns the index at which the Raft log continues after the restore with the given
@@ -52,7 +52,7 @@ type Restored struct {
 	Cluster     string
 	Number      uint64   // number of the restore; higher than all earlier ones
 	Records     uint64   // number of records in the backup's log
-	Root        [32]byte // Merkle root of those records
+	Root        [32]byte // Merkle root of the backup's log
 	Coordinator Coordinator
 	Issuer      []byte // the coordinator's issuing certificate, DER
 	TimeMS      int64
@@ -81,8 +81,8 @@ func (r *Restored) Message() []byte {
 	return w.Buf
 }
 
-// Roster returns the roster after the restore. It has no coordinator signatures, because the root
-// signed the restore itself.
+// Roster returns the roster that applies after the restore from backup. The roster needs no
+// coordinator signatures, because r is signed with the root key.
 func (r *Restored) Roster() Roster {
 	return Roster{Cluster: r.Cluster, Version: EntryOf(r.Number),
 		Coordinators: []Coordinator{r.Coordinator}}

@@ -13,12 +13,11 @@ type Group struct {
 	Unit    uint64
 	Members []Member // sorted by name
 
-	// setup identifies this key exchange. It is a digest of the task and of the fields above,
-	// except the members' names.
+	// `setup` identifies the group's key exchange. It is a digest of the task and of the group's
+	// exported fields, without the members' names.
 	setup [32]byte
-	// `work` is the digest of the task. If the nodes exchanged their encryption keys before the
-	// task was known, Adopt later sets it to the actual task's digest. Adopt does not change the
-	// `setup` field.
+	// `work` is the digest of the task. Nodes may exchange their encryption keys before the task is
+	// known. In that case, the Adopt method later sets `work` to the digest of the actual task.
 	work [32]byte
 }
 
@@ -35,9 +34,9 @@ func (g *Group) Weights(sharers Set) []uint64 {
 }
 
 // Evaluates reports whether the members' evaluation metrics can be summed without exposing an
-// individual node. This requires enough survivors with validation rows, no matter which members
-// drop out. The minimum number is g.HideAmong + g.Colluders. If Evaluates returns false, every node
-// must send zeros instead of its metrics.
+// individual node. No matter which members drop out, at least g.HideAmong + g.Colluders of the
+// survivors must have validation rows. If Evaluates returns false, every node must send zeros
+// instead of its metrics.
 func (g *Group) Evaluates(sharers Set) bool {
 	sure := g.Threshold()
 	for i := range (sharers & g.all()).All() {

@@ -6,7 +6,8 @@ import (
 )
 
 // version is the version of the message format. It is the first byte of each stored or sent
-// message. Signed messages omit this byte if the signed data already depends on the version.
+// message. A signed message omits this byte if its signature already covers data that depends on
+// the version.
 const version = 1
 
 var le = binary.LittleEndian

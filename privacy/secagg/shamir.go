@@ -7,9 +7,11 @@ import (
 	"filippo.io/edwards25519"
 )
 
-// Seeds and their shares are scalars modulo the order of the Ed25519 group, a prime near 2^252, for
-// which constant-time arithmetic is available. Member i holds the value of a polynomial at i + 1,
-// and the seed is the value at 0 (Shamir, "How to share a secret", 1979).
+// scalar is the type of seeds and their secret shares. It is an integer modulo the order of the
+// Ed25519 group, a prime near 2^252. Constant-time arithmetic is available for this modulus.
+//
+// Member i's share is the value of a polynomial at i + 1, and the seed is its value at 0 (Shamir,
+// "How to share a secret", 1979).
 type scalar = edwards25519.Scalar
 
 const shareSize = 32
@@ -51,8 +53,8 @@ func lagrange(holders Set) []scalar {
 	}
 	factors := make([]scalar, len(xs))
 	for i, own := range xs {
-		// `above` is the coefficient's numerator, and `below` is its denominator. Both start at 1,
-		// which is the value of abscissa(0).
+		// `above` is the Lagrange coefficient's numerator, and `below` is its denominator. Both
+		// start at 1; abscissa(0) is just a way to get that value.
 		above, below := abscissa(0), abscissa(0)
 		for j, x := range xs {
 			if j != i {

@@ -28,7 +28,8 @@ func (w *LastWarning) Text() string {
 	return w.text
 }
 
-// warningHandler forwards every record to next, and records warnings and errors in last.
+// warningHandler forwards every log record to another handler (`next`). It also stores warnings and
+// errors in a LastWarning.
 type warningHandler struct {
 	next  slog.Handler
 	attrs []slog.Attr

@@ -108,7 +108,8 @@ func (k *LeaderKill) heal() {
 	}
 }
 
-// Sending must be called by a node's observer before the node starts to send an update.
+// Sending tells the LeaderKill that a node is about to send an update. The node's observer must
+// call it before the upload starts.
 func (k *LeaderKill) Sending(node, job string, round uint64, attempt uint32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -62,8 +62,9 @@ func (a *failoverConn) connect(address string, wait bool) (*grpc.ClientConn, err
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(wait)))
 }
 
-// Invoke performs a unary call. Like the CLI, it tries the next coordinator if one is unavailable.
-// A restarted coordinator can lag behind for many seconds, until the leader contacts it again.
+// Invoke performs a unary call. If a coordinator is unavailable, Invoke tries the next one, as the
+// CLI does. A coordinator can be unavailable for many seconds after a restart, until the leader
+// contacts it again.
 func (a *failoverConn) Invoke(
 	ctx context.Context, method string, args, reply any, opts ...grpc.CallOption,
 ) error {

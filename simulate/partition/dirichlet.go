@@ -9,10 +9,11 @@ import (
 )
 
 // Dirichlet distributes the examples of each label among the nodes in proportions drawn from
-// Dir(Alpha) (Hsu et al. 2019, in the form used by Li et al. 2022, §4.1). With a smaller Alpha,
-// each node is dominated by fewer labels. As in Li et al., a node that already has the mean number
-// of examples receives none of the remaining labels. The partition is redrawn until every node has
-// the minimum number of examples, which the field Least sets.
+// Dir(Alpha). With a smaller Alpha, each node is dominated by fewer labels. Once a node has the
+// mean number of examples, it receives no examples of the remaining labels. The partition is
+// redrawn until every node has the minimum number of examples (the Least field).
+//
+// The method is from Hsu et al. 2019, in the form used by Li et al. 2022, §4.1.
 type Dirichlet struct {
 	Alpha float64 // concentration, above 0
 	// Least is the minimum number of examples per node. 0 means 10, or a quarter of the mean number
@@ -23,9 +24,9 @@ type Dirichlet struct {
 const (
 	// maxDraws is the number of random partitions that are tried before giving up.
 	maxDraws = 200
-	// drawsPerCandidate applies after partitioning has failed, when the code searches for a smaller
-	// number of nodes to suggest. It is the number of random partitions that are tried for each
-	// candidate number of nodes.
+	// drawsPerCandidate limits the search for a smaller number of nodes, which the error message
+	// suggests if partitioning fails. The search tries at most this many random partitions for each
+	// number of nodes.
 	drawsPerCandidate = 20
 )
 
@@ -63,8 +64,8 @@ func (d Dirichlet) draw(x Examples, nodes int, rng *rand.Rand) [][]int32 {
 // drawWithMinSize draws random partitions until it finds one in which every node has the requested
 // minimum number of examples. A minimum of 0 selects the default.
 //
-// If all draws fail, the error suggests either a lower minimum or fewer nodes. It gives the largest
-// such value for which a draw succeeded.
+// If all draws fail, the error suggests a lower minimum or a smaller number of nodes. The suggested
+// value is the largest one that worked in a draw.
 func drawWithMinSize(
 	draw func(nodes int) [][]int32, examples, nodes, asked int, parameter string,
 ) ([][]int32, error) {

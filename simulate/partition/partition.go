@@ -52,9 +52,11 @@ type Sized interface {
 type Distorter interface {
 	Partitioner
 	// Distort modifies the feature values of one node's examples in place. `node` is the node's
-	// index, starting at 0. Before each local training, Distort receives a copy of all the node's
-	// examples, in the order that Divide returned them. It must make the same changes every time.
-	// Each node's rng has its own seed, which is the same in every call.
+	// index, starting at 0.
+	//
+	// Distort is called before each local training, with a copy of all the node's examples in the
+	// order that Divide returned them. It must make the same changes every time. For a given node,
+	// rng has the same seed in every call. Different nodes have different seeds.
 	Distort(node, nodes int, values []float32, rng *rand.Rand)
 }
 
@@ -95,8 +97,8 @@ func check(parts [][]int32, examples, nodes int) error {
 		return setting.Errorf("partition", ": the partitioner returned %d parts for %d nodes",
 			len(parts), nodes)
 	}
-	// For each example, record the last node that was found to hold it. Nodes count from 1, and 0
-	// means none.
+	// `holders` records, for each example, the last node found so far that holds it. Nodes are
+	// numbered from 1, and 0 means none.
 	holders := make([]int32, examples)
 	for i, part := range parts {
 		if len(part) == 0 {

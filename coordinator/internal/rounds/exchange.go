@@ -318,8 +318,9 @@ func (rs *Rounds) CanDecrypt(s *state.State, r *state.Round) bool {
 }
 
 // NoteDeclines records the tasks that a node has declined. In a masked round, a node may decline
-// because another node sent it invalid secret shares. An incident is then recorded for both nodes.
-// The shares are encrypted, so the coordinators cannot determine which of the two is faulty.
+// with the claim that another node sent it invalid secret shares. The shares are encrypted, so the
+// coordinators cannot tell which of the two nodes is faulty. They therefore record an incident for
+// both.
 func (rs *Rounds) NoteDeclines(s *state.State, node string, declines []*choirv1.Decline) {
 	rs.presence.Declines.Note(s, node, declines)
 	for _, d := range declines[:min(len(declines), presence.MaxDeclines)] {

@@ -21,8 +21,9 @@ const (
 	// preparingWait is how long a job waits for nodes that are still fetching its text encoder or
 	// encoding their texts. After that, rounds open without them.
 	preparingWait = 10 * time.Minute
-	// preparingShare prevents a few new nodes from stalling a large fleet. A job waits for nodes
-	// that are preparing its text encoder only if they are at least 1/preparingShare of its nodes.
+	// preparingShare prevents a few new nodes from stalling a large fleet. A job waits for nodes to
+	// prepare its text encoder only if the fraction of nodes that are still preparing is at least
+	// 1/preparingShare.
 	preparingShare = 10
 )
 
@@ -66,8 +67,8 @@ func isPreparing(j *state.Job, one presence.Status) bool {
 // invitedPreparingNodes reports whether a failed attempt invited nodes that were still preparing
 // the job's text encoder. Such an attempt does not count towards max_attempts.
 //
-// An honest node causes at most one such attempt. A Byzantine node could claim to be preparing
-// forever, so this exemption is limited to as many attempts as there are nodes.
+// The number of these uncounted attempts is limited to the number of nodes. An honest node causes
+// at most one, but a Byzantine node could claim to be preparing forever.
 func (rs *Rounds) invitedPreparingNodes(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) bool {
@@ -76,9 +77,9 @@ func (rs *Rounds) invitedPreparingNodes(
 		len(state.EncoderBlobs(spec)) == 0 {
 		return false
 	}
-	// Check both the nodes' current status and the reasons why they declined the attempt. A node
-	// may have finished preparing the text encoder since it declined, and its status then no longer
-	// shows it.
+	// Check each node's current status, and also its reason for declining the attempt. The status
+	// alone would miss a node that declined in order to prepare the text encoder and has since
+	// finished.
 	all, why := rs.survey(ctx, s, j, spec), rs.presence.Declined(ctx, s, attempt.Of(r.Key(j.Name)))
 	return slices.ContainsFunc(r.Cohort, func(node string) bool {
 		return all[node].Preparing || why[node].Is(reasons.FetchesEncoder) ||

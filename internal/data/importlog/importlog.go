@@ -48,7 +48,7 @@ type Refusal struct {
 	At   Hour
 	Kind Kind
 
-	files uint64 // Record.files at the time of the rejection
+	files uint64 // number of files that had been imported before the rejection
 }
 
 const (

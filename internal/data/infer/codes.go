@@ -12,15 +12,17 @@ import (
 // Thresholds for detecting integers that are unordered categorical codes, such as branch numbers.
 
 const (
-	// Integers above shortCode may be customer ids. They are listed as categories only if the
-	// column's name suggests codes or items.
+	// shortCode is the largest integer that is not suspected of being a customer id. Larger
+	// integers become categories only if the column's name suggests codes or items.
 	shortCode   = 999
 	rowsPerCode = 5 // minimum average number of rows per distinct value
-	// A column with integers above shortCode becomes a category only if it has at most this many
-	// distinct values. This excludes columns such as postcodes.
+	// manyCodes is the maximum number of distinct values in a category column that has large
+	// integers (above shortCode). The limit prevents columns such as postcodes from becoming
+	// categories.
 	manyCodes = 255
-	// A column whose name suggests a repeating unit of time, such as "hour", is treated as
-	// categorical if no value exceeds this limit. The limit admits hours, but not days of a month.
+	// longestCycle applies to a column whose name suggests a repeating unit of time, such as
+	// "hour". The column is treated as categorical if no value exceeds longestCycle. Hours stay
+	// within this limit, but days of a month do not.
 	longestCycle = 24
 )
 
@@ -119,7 +121,7 @@ func scattered(counts map[float64]float64) bool {
 
 // longTail reports whether the column is so right-skewed that it should be log-transformed.
 func (p *profile) longTail() bool {
-	const skewed = 2 // The threshold is the skewness of an exponential distribution.
+	const skewed = 2 // the skewness of an exponential distribution
 	if p.low < 0 || p.high <= 10 || p.values < minSampleRows {
 		return false
 	}

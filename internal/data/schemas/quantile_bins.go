@@ -12,25 +12,28 @@ import (
 // were computed.
 type Pieces struct {
 	Origin float64 // subtracted from a value before it is compared with Edges
-	// Edges holds the boundaries of the bins or linear segments (ramps), in increasing order. Bins
-	// are numbered from 1, so bin k+1 starts at Edges[k]. Values below Edges[0] also go into bin 1.
-	// Ramp k is a model input that rises linearly between Edges[k] and Edges[k+1].
-	Edges []float32
-	// Centres and Slopes define the ramps. The model input for a ramp is (x − centre)·slope, where
-	// x is clamped to the ramp's edges.
-	Centres, Slopes []float32
-	// Missing applies to the piecewise linear encoding, which has an extra model input to flag
-	// missing values. That input is set to Missing when the column's value is missing.
+	// Edges holds the boundaries of the bins or linear segments (ramps), in increasing order.
 	//
-	// If the column had no missing values in training, the input's weights are untrained. Missing
-	// is then 0, so a missing value is treated as an average value.
+	// Bins are numbered from 1, so Edges[k] is the start of bin k+1. Bin 1 also holds all values
+	// below Edges[0]. Ramps are numbered from 0. Ramp k is a model input that rises linearly
+	// between Edges[k] and Edges[k+1].
+	Edges []float32
+	// Centres and Slopes define the segments (ramps) of a piecewise linear encoding. Each segment
+	// gives one model input, (x − centre)·slope, where the value x is first clamped to the
+	// segment's edges.
+	Centres, Slopes []float32
+	// Missing is the value of the model input that flags a missing value. Only the piecewise linear
+	// encoding has such an input.
+	//
+	// If the column had no missing values in training, that input's weights are untrained. The
+	// Missing field is then 0, so a missing value is treated as an average value.
 	Missing float32
 
 	// shares holds two numbers per edge: the fraction of values that equal the edge, and the
 	// fraction that lie between it and the next edge.
 	shares []float32
-	// atEdges caches the piecewise linear encoding of each edge. A value between two edges has the
-	// same encoding as the lower edge, except for one input.
+	// atEdges caches the model inputs that the piecewise linear encoding gives for each edge. For a
+	// value between two edges, only one input differs from the cached inputs of the lower edge.
 	atEdges []float32
 }
 
@@ -45,9 +48,9 @@ func binsOf(atoms []atom, n int) *Pieces {
 }
 
 const (
-	// outerShare is the fraction of extreme values to ignore when choosing the slope of the first
-	// or last segment of a piecewise linear encoding. A single outlier could otherwise make the
-	// segment almost flat.
+	// outerShare is the fraction of the values in the first or last segment of a piecewise linear
+	// encoding that count as outliers. These values are ignored when the segment's slope is chosen.
+	// A single outlier could otherwise make the segment almost flat.
 	outerShare = 1.0 / 16
 	// outerHeight limits the height of the first and last segments of a piecewise linear encoding,
 	// as a multiple of the normal height. These segments are extended to cover extreme values,
@@ -57,9 +60,9 @@ const (
 	maxSlope = 0x1p100
 )
 
-// rampsOf returns a piecewise linear encoding with at most n segments (ramps) for the distribution
-// that the weighted points describe. Each ramp is one model input with mean 0. The height argument
-// is how much a ramp rises from one quantile to the next.
+// rampsOf returns a piecewise linear encoding with at most n segments (ramps). `atoms` holds the
+// column's distribution as weighted points. Each ramp is one model input with mean 0. `height` is
+// how much a ramp rises from one quantile to the next.
 func rampsOf(atoms []atom, n int, height float64) *Pieces {
 	groups := divide(atoms, n)
 	// If the column has exactly n+1 distinct values, use each of them as an edge. That gives n
@@ -108,22 +111,23 @@ func (p *Pieces) ramp(k int, at float32) float32 {
 	return (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * p.Slopes[k]
 }
 
-// stretched takes the two edges of the first or last segment of a piecewise linear encoding. It
-// returns a new outer edge that makes the segment outerHeight times as wide.
+// stretched widens the first or last segment of a piecewise linear encoding by the factor
+// outerHeight. It takes the segment's two edges and returns the new outer edge.
 func stretched(inner, outer float32) float32 {
 	return position(float64(inner)+float64(outerHeight*(float64(outer)-float64(inner))), 0)
 }
 
-// rampHeight returns how much each segment (ramp) of the piecewise linear encoding rises. Tables
-// with many numeric columns get lower ramps. This limits the total variance of the model's inputs,
-// so that the same learning rate suits all tables. For reference, a column with 16 ramps of height
-// 1 has a variance of about 3.
+// rampHeight returns how much each segment (ramp) of the piecewise linear encoding rises. The more
+// numeric columns a table has, the less each segment rises. This limits the total variance of the
+// model's inputs, so that the same learning rate suits all tables. For example, a column with 16
+// segments of height 1 has a variance of about 3.
 func rampHeight(numbers, ramps int) float64 {
 	return min(1, math.Sqrt(16*maxRamps/float64(numbers*ramps)))
 }
 
-// share computes p.shares: the fraction of the column's values that equal each edge, and the
-// fraction that lie between each edge and the next.
+// share computes the distribution of the column's values and stores it in p.shares. For each edge,
+// it stores two numbers: the fraction of values that equal the edge, and the fraction that lie
+// between that edge and the next.
 func (p *Pieces) share(atoms []atom) {
 	counts := make([]float64, 2*len(p.Edges))
 	for _, a := range atoms {
@@ -151,9 +155,10 @@ func (p *Pieces) bin(x float32) int {
 	return k
 }
 
-// writeRows encodes one numeric column of up to chunkRows rows as a bin number or as piecewise
-// linear inputs, and writes them to x. Values may be missing. It runs a branch-free binary search
-// for all rows together, which is several times faster than one search per row.
+// writeRows encodes one numeric column for a chunk of rows (at most chunkRows), and writes the
+// result to x. Each value becomes a bin number or piecewise linear inputs. Values may be missing.
+// The bins of all rows are found together in one branch-free binary search, which is several times
+// faster than one search per row.
 func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int) {
 	var at [chunkRows]float32
 	var found [chunkRows]uint8

@@ -15,9 +15,9 @@ const (
 	// The gamma code stores a parameter k in unary, followed by each number as an exponential
 	// Golomb code of order k (Teuhola 1978). It suits heavy-tailed distributions.
 	gamma
-	// The sparse code stores the count of non-zero numbers, followed by two nested lists. The first
-	// holds the number of zeros before each non-zero number. The second holds those numbers minus
-	// one.
+	// The sparse code stores how many numbers are non-zero, followed by two nested lists. The first
+	// list holds the count of zeros before each non-zero number. The second list holds each
+	// non-zero number minus one.
 	sparse
 )
 
@@ -25,8 +25,9 @@ const (
 	// maxCodeBits is the maximum width of a number in the rice and gamma codes. It ensures that
 	// sums of such numbers cannot overflow.
 	maxCodeBits = 40
-	// A list may use the sparse code if it has at least minSparseLen numbers and at most a third of
-	// them are non-zero. This limits the nesting depth of sparse lists.
+	// minSparseLen is the minimum length of a list that uses the sparse code. In addition, at most
+	// a third of the list's numbers may be non-zero. The sparse code stores nested lists, and these
+	// two conditions limit the depth of the nesting.
 	minSparseLen = 16
 )
 
@@ -102,8 +103,8 @@ func (w *writer) packed(u []uint64, width uint) {
 }
 
 // rice writes u as Rice codes with parameter k. For speed, it collects several codes in one integer
-// before it writes them, as the other encoding loops do. The "& 63" on shift counts never changes
-// their value, but lets the compiler omit range checks.
+// before it writes them. Masking a shift count with "& 63" never changes the count, but lets the
+// compiler omit a range check.
 func (w *writer) rice(u []uint64, k uint) {
 	w.unary(uint64(k))
 	var codes uint64

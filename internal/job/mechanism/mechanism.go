@@ -15,14 +15,14 @@ import (
 // Privacy holds the settings that protect a node's updates.
 // docs/explanation/differential-privacy.md explains the guarantee.
 type Privacy struct {
-	// only none is accepted; use protect to enable differential privacy
+	// only "none" is accepted; to enable differential privacy, use the protect setting
 	Mechanism string `json:"mechanism,omitempty" yaml:"mechanism"`
-	// maximum L2 norm of an update; 0 disables clipping. With protect, it bounds the gradient of
-	// one row or user instead, and is 1 unless set
+	// maximum L2 norm of an update; 0 disables clipping. With differential privacy, it is instead
+	// the maximum norm of one row's or user's gradient, and defaults to 1
 	Clip float64 `json:"clip,omitempty" yaml:"clip"`
 
-	// the value example enables DP-SGD, which the keys below configure; none disables it; default:
-	// none
+	// the value "example" enables differentially private training (DP-SGD), and "none" disables it;
+	// default: none
 	Protect string `json:"protect,omitempty" yaml:"protect"`
 	// column that identifies users, so that all rows of a user are protected together; default:
 	// each row is protected individually
@@ -37,19 +37,21 @@ type Privacy struct {
 	Steps           int     `json:"steps,omitempty" yaml:"steps" usual:"20, or 1 with shared noise"`
 	NoiseMultiplier float64 `json:"noise_multiplier,omitempty" yaml:"noise_multiplier" usual:"derived from epsilon"` // standard deviation of the noise on gradients, as a multiple of their sensitivity
 	StatisticsNoise float64 `json:"statistics_noise,omitempty" yaml:"statistics_noise" usual:"derived from epsilon"` // standard deviation of the noise on statistics, as a multiple of their sensitivity
-	// calibrated avoids the bias that clipping adds to probabilities and means; plain simply scales
-	// each gradient down to clip, which underestimates rare classes and large values
+	// "calibrated" avoids the bias that clipping adds to probabilities and means; "plain" only
+	// scales each gradient down to the clip setting, which underestimates rare classes and large
+	// values
 	Clipping string `json:"clipping,omitempty" yaml:"clipping" usual:"calibrated, or plain if clip is set"`
-	// own: each node adds the full noise; shared: each node in a masked sum adds a share of it;
-	// default: own
+	// with "own", each node adds the full noise; with "shared", each node in a masked sum adds a
+	// part of the noise; default: own
 	Noise string `json:"noise,omitempty" yaml:"noise"`
-	// Window is the job's window setting in days, or 0 if the job reads all rows. With a window,
-	// CountNoise is the standard deviation of the noise on each round's count of rows or users.
+	// Window is the number of recent days that the job reads, or 0 if it reads all rows. CountNoise
+	// applies only if Window is not 0. It is the standard deviation of the noise on each round's
+	// count of rows or users.
 	Window     int     `json:"window,omitempty" yaml:"-"`
 	CountNoise float64 `json:"count_noise,omitempty" yaml:"-"`
 
-	// masked enables secure aggregation, so that coordinators see only sums
-	// (docs/explanation/secure-aggregation.md); plain disables it; default: plain
+	// "masked" enables secure aggregation, so that coordinators see only sums
+	// (docs/explanation/secure-aggregation.md); "plain" disables it; default: plain
 	Updates string `json:"updates,omitempty" yaml:"updates"`
 	// for secure aggregation: minimum number of honest nodes in a sum, at least 2
 	HideAmong int `json:"hide_among,omitempty" yaml:"hide_among" usual:"2"`
@@ -70,9 +72,9 @@ const (
 // Protects reports whether nodes train with differential privacy.
 func (p Privacy) Protects() bool { return p.Protect == Example }
 
-// Values of Privacy.Clipping. Older versions of choir reject this setting, so protect.Plan stores
-// plain clipping as an empty string and fills in Privacy.Clip. An empty string therefore means
-// plain clipping if Privacy.Clip is not zero.
+// Values of Privacy.Clipping. An empty string also means plain clipping if Privacy.Clip is not
+// zero. protect.Plan stores plain clipping in that form, because older versions of choir reject the
+// `clipping` setting.
 const (
 	CalibratedClipping = "calibrated"
 	PlainClipping      = "plain"
@@ -99,8 +101,8 @@ const (
 	// StatisticsGrid is the fixed-point scale of the column statistics in a private job. For
 	// example, a count of n rows or users is stored as the integer n × StatisticsGrid.
 	StatisticsGrid = 1 << 16
-	// MinNoise and MaxNoise bound the noise multipliers. Less noise gives no privacy, and more
-	// noise prevents learning.
+	// MinNoise and MaxNoise bound the noise multipliers. A multiplier below MinNoise gives no
+	// privacy, and one above MaxNoise prevents learning.
 	MinNoise, MaxNoise = .1, 100
 	// MaxDelta is the largest differential privacy delta that a job or a limit on privacy spending
 	// may have. A larger delta would make epsilon misleading, because even weak noise would then
@@ -126,7 +128,8 @@ type Kind struct {
 	Part capability.Part
 	// name of the noise mechanism in the audit log and the node's records, such as "gaussian"
 	Noise string
-	// Start is the caveat to show for a job that starts from an existing model. It may be empty.
+	// Start is the caveat about the privacy guarantee that is shown if a job starts from an
+	// existing model. It may be empty.
 	Start string
 	// Guarantee describes the privacy guarantee in words.
 	Guarantee func(Privacy) string

@@ -71,9 +71,9 @@ func (h *PendingUpdate) Encode(
 	return h.EncodeIn(head, n, sharers, 0)
 }
 
-// EncodeIn is like Encode, but also appends the node's evaluations. They are masked so that only
-// their sum over the node's fixed set can be unmasked. `set` lists the group members that belong to
-// that fixed set. It is 0 if the node has no fixed set.
+// EncodeIn is like Encode, but also appends the node's evaluations. The evaluations are masked
+// separately, so that coordinators can unmask only their sum over the node's fixed set. `set` lists
+// the group members that belong to that fixed set. It is 0 if the node has no fixed set.
 func (h *PendingUpdate) EncodeIn(
 	head fedavg.Header, n *secagg.Node, sharers, set secagg.Set,
 ) ([]byte, error) {
@@ -110,8 +110,9 @@ func (h *PendingUpdate) input(f *frame) secagg.Input {
 // bit-identical to that of secure aggregation.
 //
 // The weighted values are rounded to multiples of `unit` (see secagg.Group.Unit). If `evaluates` is
-// true, the sum includes evaluations. Call ForGroup first if some members of the group have dropped
-// out. Unmasked returns secagg.ErrWrapped if a sum of compressed vectors overflows.
+// true, the sum includes the nodes' evaluations. If members of the group have dropped out, call
+// Round.ForGroup before this method. The error is secagg.ErrWrapped if a sum of compressed vectors
+// overflows.
 func (r Round) Unmasked(unit uint64, evaluates bool, group ...*PendingUpdate) (*fedavg.Sum, error) {
 	var weights []uint64
 	for _, h := range group {

@@ -39,7 +39,7 @@ type Watch struct {
 	ctx    context.Context
 	client choirv1.OperatorsClient
 	stream choirv1.Operators_WatchJobClient
-	rounds []*choirv1.RoundStatus // rounds of the previous status
+	rounds []*choirv1.RoundStatus // rounds in the last status that was received
 }
 
 // Open starts watching a job. The watch ends when ctx is done.
@@ -64,9 +64,9 @@ func (w *Watch) Recv() (*choirv1.JobStatus, error) {
 	return s, nil
 }
 
-// extend adds to a job status the earlier rounds that the coordinator omitted, back to the round
-// with index `from`. It copies rounds from `known` where possible, and fetches the rest.
-// Coordinators that use protocol version 1 never omit rounds.
+// extend adds the earlier rounds that the coordinator omitted from a job's status. Afterwards, the
+// status starts at the round with index `from`. Rounds are copied from `known` where possible, and
+// fetched otherwise. Coordinators that use protocol version 1 never omit rounds.
 func extend(
 	ctx context.Context, c choirv1.OperatorsClient, s *choirv1.JobStatus, known []*choirv1.RoundStatus,
 	from uint64,

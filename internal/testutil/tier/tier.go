@@ -121,9 +121,9 @@ func (s Suite) Require(t testing.TB) {
 	}
 }
 
-// Size returns the size of a test's workload, such as its number of rows. The result is
-// CHOIR_TEST_SIZE if that variable is set. Otherwise it is the argument `enabled` or `disabled`,
-// depending on whether the suite is enabled.
+// Size returns the size of a test's workload, such as its number of rows. It returns `enabled` if
+// the suite is enabled, and `disabled` otherwise. The environment variable CHOIR_TEST_SIZE
+// overrides both.
 func (s Suite) Size(disabled, enabled int) int {
 	if s.Enabled() {
 		return Size(enabled)

@@ -89,8 +89,8 @@ func Fetch(
 			ErrUnreachable, c.Cache)
 	}
 	defer m.client.CloseIdleConnections()
-	// `failure` holds the first download error. The result of textencoder.Check cannot be used for
-	// this, because Check mistakes a failed download for a missing optional file.
+	// `failure` holds the first download error. It is tracked separately because textencoder.Check
+	// mistakes a failed download for a missing optional file.
 	var failure error
 	need := func(file string) error {
 		if failure != nil {

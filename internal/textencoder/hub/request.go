@@ -28,8 +28,9 @@ func (e *fileInfo) checkSize(size int64) error {
 	return nil
 }
 
-// newClient returns a client that, on redirects, sends the token only to the scheme, host and port
-// of the first request. Go's default policy would also send it to other ports and to subdomains.
+// newClient returns an HTTP client that protects the access token on redirects. It sends the token
+// only to the scheme, host and port of the first request. Go's default policy would also send it to
+// other ports and to subdomains.
 func newClient() *http.Client {
 	return &http.Client{CheckRedirect: func(next *http.Request, via []*http.Request) error {
 		if first := via[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host {
@@ -123,10 +124,11 @@ func (m *cachedModel) head(ctx context.Context, file string) (*http.Response, er
 	return resp, nil
 }
 
-// loadToken reads the token from TokenFile after the hub has rejected a request. If there is no new
-// token to try, it returns an error that describes the rejection. Because the token is loaded only
-// on demand, a mirror of public models never sees it, and an expired token does not block public
-// models.
+// loadToken reads the access token from TokenFile after the hub has rejected a request. If there is
+// no new token to try, it returns an error that describes the rejection.
+//
+// The token is loaded this late so that it is not sent for public models. A mirror of public models
+// then never sees the token, and an expired token cannot block their download.
 func (m *cachedModel) loadToken(code int) error {
 	if m.Token == "" && m.TokenFile != "" {
 		token, err := os.ReadFile(m.TokenFile)

@@ -33,8 +33,8 @@ func comparePredictions(cfg Config) (Result, error) {
 		Hint: c.diagnose(differing)}, nil
 }
 
-// newComparison runs the imported model on the rows and returns the indices of the rows whose
-// predictions differ from the original's.
+// newComparison runs the imported model on the rows, and compares its predictions with those of the
+// original model. `differing` lists the indices of the rows on which the two models disagree.
 func newComparison(cfg Config) (c *comparison, differing []int, _ error) {
 	m := cfg.Model
 	c = &comparison{Config: cfg, label: m.Schema.LabelColumn()}

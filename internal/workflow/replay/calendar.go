@@ -28,7 +28,7 @@ type calendar struct {
 }
 
 const (
-	maxDefaultPeriods = 400     // the default period length gives at most this many periods
+	maxDefaultPeriods = 400     // limit on the number of periods when choosing a default length
 	maxPeriodIndex    = 1 << 30 // maximum index of a period
 )
 
@@ -101,8 +101,9 @@ func defaultLength(dates bool, oldest, newest float64) string {
 	return "month"
 }
 
-// position converts a time to the unit in which the calendar measures periods. For dates, the unit
-// is months or seconds of local time. A time that is a plain number is returned unchanged.
+// position converts a time to the unit in which the calendar measures periods. A date is converted
+// to local time, and then to a number of months or seconds. A time that is a plain number is
+// returned unchanged.
 func (c *calendar) position(x float64) float64 {
 	if c.zone == nil {
 		return x
@@ -191,8 +192,8 @@ func location(zone string) *time.Location {
 
 // timeReader reads the values of the column that orders the rows.
 type timeReader struct {
-	// `dates` is true if the column holds dates. That is the case if it is the schema's time
-	// column, or if a date string has been read from it.
+	// `dates` is true if the column holds dates. The schema's time column always does. Any other
+	// column counts as holding dates once a date string has been read from it.
 	dates          bool
 	numbers, texts bool // whether any numbers, and any date strings, have been read so far
 

@@ -39,8 +39,9 @@ func (g *Gain) Interval() string {
 }
 
 const (
-	// minGroups is the number of independent groups of rows needed for a confidence interval. A
-	// boolean label also needs this many rows of each value.
+	// minGroups is the minimum number of independent groups of rows for computing a confidence
+	// interval. With a boolean label, it is also the minimum number of rows in each of the two
+	// classes.
 	minGroups = 5
 	// maxPeriods is the maximum number of time periods into which test rows are grouped for the
 	// confidence interval. A period can span several days, because rows of neighbouring days are

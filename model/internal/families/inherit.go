@@ -105,9 +105,8 @@ func (c *Compiled) inheritTrained(
 	return nil
 }
 
-// remapItems copies one value per item from `old` to `into`, moving it from the item's old id to
-// its new id. New items get the mean of the old items' values. In both slices, the value for an id
-// is at index id*stride.
+// remapItems copies each item's value from its old id in `old` to its new id in `into`. New items
+// get the mean of the old items' values. In both slices, the value for an id is at index id*stride.
 func remapItems(into, old []float32, stride int, ids []int) {
 	sum := 0.0
 	for id := 1; id < len(ids); id++ { // id 0 is padding
@@ -127,9 +126,9 @@ func (c *counts) itemTable(params []float32) itemTable {
 	return t
 }
 
-// inherit copies each item's statistics from the old table to the item's new id. An item that is
-// not in the old table has no co-occurring items and zero popularity until the next round that
-// collects counts.
+// inherit copies each item's statistics from the old table into t, under the item's new id. A new
+// item starts with zero popularity and no co-occurring items. It gets its statistics in the next
+// round that collects counts.
 func (t itemTable) inherit(old itemTable, ids []int) {
 	for id, now := range ids {
 		t.popularity[now] = old.popularity[id]

@@ -3,8 +3,10 @@ package families
 import "math"
 
 // logInPlace replaces each probability with its natural logarithm. Values below minProbability are
-// treated as minProbability, and NaN and +Inf are left unchanged. The function avoids math.Log and
-// the built-in max, which would take a quarter of a recommender's prediction time in WebAssembly.
+// treated as minProbability. NaN and +Inf are left unchanged.
+//
+// For speed, the function uses neither math.Log nor Go's built-in `max`. In WebAssembly, those
+// calls would take a quarter of a recommender's prediction time.
 func logInPlace(row []float32) {
 	const low = 0x3f3504f3 // the bits of √½
 	for k, v := range row {

@@ -104,8 +104,8 @@ func (m *int8Matrix) multiply(
 	}
 }
 
-// multiplyInParts computes the integer products for a matrix that is split into several blocks, and
-// adds them up in sums.
+// multiplyInParts multiplies the rows x by a weight matrix that is split into several blocks. It
+// adds up the integer products of the blocks, and stores the totals in `sums`.
 func (m *int8Matrix) multiplyInParts(sums []int32, x []int8, rows int) {
 	part := sums[rows*m.outputs:][:m.outputs]
 	for i := range rows {

@@ -17,8 +17,8 @@ func (e *Ensemble) Bounds(rows int64) []family.Span {
 }
 
 // Examples returns the number of rows that contributed to an update vector, or 0 if the vector
-// holds no row counts. Rows are counted only for an ordered input that has more bins than its
-// histogram has cells, and a model may have no such input.
+// holds no row counts. The vector holds row counts only if the model has an ordered input with more
+// bins than histogram cells.
 func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	for input := 0; input < len(e.Inputs) && rows == 0; input++ {
 		for at := binRangesOffset + input*numBinRanges; at < binRangesOffset+(input+1)*numBinRanges; at++ {
@@ -28,9 +28,10 @@ func (e *Ensemble) Examples(vector []int32) (rows int64) {
 	return rows
 }
 
-// minChildWeight returns the minimum sum of Hessians on each side of a split. Histograms hold no
-// row counts, so the LeafRows setting is enforced through this sum instead. The minimum is LeafRows
-// times the largest Hessian that one row can have, so a side with fewer rows cannot reach it.
+// minChildWeight returns the minimum sum of Hessians on each side of a tree split. This minimum
+// enforces the LeafRows setting, because histograms hold no row counts. It equals LeafRows times
+// the largest Hessian that one row can have, so a side with fewer than LeafRows rows cannot reach
+// it.
 func (e *Ensemble) minChildWeight() float64 {
 	row := e.Objective.maxHessianSum()
 	if u := e.units; u.dithered {

@@ -22,9 +22,10 @@ func (a *neon) transposeFloats() {
 	a.op("RET")
 }
 
-// squares emits a loop over 4×4 blocks along one dimension of a matrix. `index` and `last` are
-// register names, and `last` holds the start of the final block. The loop runs `body` with `index`
-// set to 0, 4, 8 and so on, and finally to the value of `last`.
+// squares emits a loop over 4×4 blocks along one dimension of a matrix. `index` names the register
+// that holds the start of the current block. `last` names the register that holds the start of the
+// final block. The loop runs `body` for the blocks at 0, 4, 8 and so on, and then for the final
+// block.
 func (a *neon) squares(index, last string, body func()) {
 	loop := a.newLabel("square")
 	a.op("MOVD ZR, %s", index)

@@ -33,8 +33,9 @@ type localModels struct {
 
 type localModel struct {
 	*model.Model
-	// source is the snapshot of the table from when the model was trained or loaded. It is already
-	// closed, and is kept only to detect whether rows have been erased since then.
+	// `source` is a snapshot of the table, taken when the model was trained or loaded. The snapshot
+	// is already closed. It is kept only to detect whether rows have been erased since it was
+	// taken.
 	source *store.Snapshot
 }
 
@@ -57,8 +58,8 @@ func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapsho
 		return errors.Is(err, store.ErrErased)
 	}
 	bytes := 4 * int64(len(m.Params))
-	// Do not keep a model that needs too much memory. The second check doubles the size, because a
-	// predictor makes its own copy of the weights.
+	// Do not keep a model that needs too much memory. The check against the memory budget uses
+	// twice the model's size, because a predictor makes its own copy of the weights.
 	if bytes > maxLocalModelBytes || e.Examples.Budget().IsLarge(2*bytes) {
 		return false
 	}
@@ -99,9 +100,9 @@ func (e *Evaluator) LocalModel(release *model.Model) *model.Model {
 	return one.Model
 }
 
-// dropErased removes a local model from memory if rows have been erased from its table since it was
-// trained. It checks all local models, including those for which no release is being served any
-// more.
+// dropErased removes a local model from memory if rows of its table have been erased since the
+// model was trained. It checks every local model, even if the node no longer serves a release of
+// that model.
 func (k *localModels) dropErased() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

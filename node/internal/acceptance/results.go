@@ -57,8 +57,9 @@ type savedResult struct {
 	// ValidationRows is the number of validation rows that the node had when it last compared a
 	// release with the local model.
 	ValidationRows int `json:"judged,omitempty"`
-	// Largest is the memory size to use in place of the served release's real size. It is set if
-	// the real size could reveal which release the node chose; see Evaluator.Largest.
+	// Largest is the memory size of the largest release that the node evaluated. It is set only if
+	// the node must keep secret which release it chose to serve. It is then used instead of the
+	// served release's real size, which could reveal the choice.
 	Largest Size `json:"largest,omitzero"`
 
 	// Basis selects the rows on which the served release is evaluated.

@@ -6,14 +6,14 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// A private job that reads only recent days can be updated. If the update changes its schema or
-// algorithm, the job gets a new account in the ledger. The old and new accounts record spending on
-// the same rows, so the job's epsilon limits their combined spending.
+// An operator can update a private job that reads only recent days. If its schema or algorithm
+// changes, the job gets a new account in the privacy ledger. The old and new accounts record
+// spending on the same rows, so the job's epsilon limits their combined spending.
 
-// paidIn returns how many times the job has spent privacy budget on the rows of the given days. The
-// first result counts noised statistics, and the second counts training rounds. Each result is the
-// highest count of any single day. Spending from before a job update is included. The job must be
-// one that reads only recent days.
+// paidIn returns how many times the job has spent privacy budget on the rows of the given days.
+// `entries` counts the spending on noised statistics, and `rounds` the spending on training rounds.
+// Each result is the highest count of any single day, and includes what the job spent before its
+// settings were updated. Call paidIn only for a job that reads a window of recent days.
 func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 	var entered, trained dp.Counts
 	for key, a := range b.Jobs {
@@ -26,9 +26,9 @@ func (b ledgerState) paidIn(j Job, days dp.Window) (entries, rounds int64) {
 		b.Succession.Logged[j.Spec.Name].Days.Most(days))
 }
 
-// entered returns, for each day, how many times its rows have spent privacy budget on the job's
-// noised statistics. Ledgers from older versions of choir lack these counts. In that case it
-// assumes a count of 1 for each day that the job's first training round read.
+// entered returns, for each day, how many times the job has spent privacy budget to compute noised
+// statistics on that day's rows. Ledgers from older versions of choir lack these counts. For such a
+// ledger, the count is 1 for each day that the job's first training round read.
 func (a JobAccount) entered(window int) dp.Counts {
 	if a.Units == 0 || !a.Entered.IsZero() {
 		return a.Entered
@@ -50,8 +50,9 @@ func addCounts(a, b dp.Counts) dp.Counts {
 	return a
 }
 
-// withinEpsilon reports whether one row stays within the job's epsilon after the given numbers of
-// charges for noised statistics (entries) and for training rounds.
+// withinEpsilon reports whether the privacy loss of one row stays within the job's epsilon. It
+// assumes that the row is used `entries` times for noised statistics and `rounds` times for
+// training rounds.
 func (j Job) withinEpsilon(entries, rounds int64) bool {
 	entry, round := dp.Prices(j.Privacy)
 	budget := dp.Budget(j.Privacy.Epsilon, j.Privacy.Delta)

@@ -22,18 +22,18 @@ type history struct {
 	// Imports maps the id of each recent import to the range of days on which it added rows. If an
 	// import is deleted, the results for those days are removed.
 	Imports map[string]dayRange `json:"imports,omitempty"`
-	// FutureMark is a backup of the Mark field. Mark is reset if it is more than a day ahead of the
-	// clock. The clock may be wrong only temporarily, so Mark is restored from this backup when the
-	// clock catches up.
+	// FutureMark is a backup of the Mark field, which records how far the rows have been evaluated.
+	// That field is reset if its time is more than a day ahead of the clock. The clock may be wrong
+	// only temporarily, so the field is restored from this backup when the clock catches up.
 	FutureMark  examples.Mark `json:"ahead,omitzero"`
-	First       examples.Mark `json:"first"`   // value of Mark when the first release arrived
-	ReleaseMark examples.Mark `json:"learnt"`  // value of Mark when the current release arrived
+	First       examples.Mark `json:"first"`   // the Mark field when the first release arrived
+	ReleaseMark examples.Mark `json:"learnt"`  // the Mark field when the current release arrived
 	Release     uint64        `json:"release"` // version of the release in use
 	Columns     []Columns     `json:"columns,omitempty"`
 	// Points holds the scores that may be sent to the coordinators, oldest first.
 	Points []point `json:"figures,omitempty"`
-	// Pending accumulates the scores of finished periods until they can be added to Points as one
-	// score.
+	// Pending combines the scores of finished periods into one score. It holds that score until the
+	// score can be added to the Points field.
 	Pending point `json:"pending,omitzero"`
 	// LastPointDay is the day of the last score that was added to Points, even if that score has
 	// since been removed. It ensures that at most one score is reported per day.
@@ -42,9 +42,9 @@ type history struct {
 	// coordinators. The live metrics of all earlier releases are not sent either.
 	Withheld uint64 `json:"withheld,omitempty"`
 
-	// `open` holds provisional scores for the rows that arrived today and are not in h.Periods yet.
-	// These rows lie between the positions Mark and openEnd. The scores are recomputed whenever the
-	// table changes.
+	// `open` holds provisional scores for the rows that arrived today. These scores are not in the
+	// Periods field yet, and are recomputed whenever the table changes. They cover the rows from
+	// position `Mark` to position `openEnd`.
 	open    *Period
 	openEnd examples.Mark
 }

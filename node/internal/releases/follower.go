@@ -79,8 +79,8 @@ type Follower struct {
 	// name.
 	loading map[string]int64
 
-	// compared records the last evaluation of each release that was rejected for performing worse
-	// than the one in use. It is keyed by model name.
+	// `compared` holds, by model name, the last evaluation of a release that was rejected because
+	// it performed worse than the served release.
 	compared      map[string]comparison
 	retried       time.Time            // when retryRefused last checked for new rows
 	basisFailedAt map[string]time.Time // when fetchBases last failed, keyed by model name
@@ -100,9 +100,9 @@ func (f *Follower) serves(model string) bool {
 	return f.Models == nil || slices.Contains(f.Models, model)
 }
 
-// HandlePollReply queues the new releases that a poll reply announces, and starts collecting
-// statistics for the canary releases that it lists. The first argument holds the model versions
-// that the node reported in the poll.
+// HandlePollReply queues the new releases that a poll reply announces. It also starts collecting
+// statistics for the canary releases in the reply. `named` holds the model versions that the node
+// reported in the poll.
 func (f *Follower) HandlePollReply(named map[string]uint64, reply *choirv1.PollReply) {
 	f.offers.update(named, reply, f.rosterVersion())
 	f.trackCanaries(reply.Canaries)
@@ -124,9 +124,9 @@ func (f *Follower) rosterVersion() uint64 {
 	return roster.Version
 }
 
-// Versions returns the version of each model to report in a poll. Coordinators then announce only
-// newer releases. The result covers the releases that the node serves, has rejected or is still
-// trying to install.
+// Versions returns the version of each model to report in a poll, so that coordinators announce
+// only newer releases. For each model, this is the newest release that the node serves, has
+// rejected or is still trying to install.
 func (f *Follower) Versions() map[string]uint64 {
 	// Read the pending releases first and the served ones second. A release leaves the pending list
 	// only after it starts being served, so a release that is installed between the two reads is

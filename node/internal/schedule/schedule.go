@@ -117,8 +117,10 @@ func (s *Schedule) Unchanged() context.Context {
 }
 
 // UntilPause calls `work` with a context that is cancelled when the mode changes to Paused. If
-// `work` then fails, UntilPause returns ErrPaused. If the mode was already Paused, the context is
-// not cancelled, because `work` may only need to upload a finished update.
+// `work` fails after that cancellation, UntilPause returns ErrPaused.
+//
+// A pause that began before the call does not cancel the context, because `work` may only need to
+// upload a finished update.
 func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) error) error {
 	s.mu.Lock()
 	working := s.untilPause.get()

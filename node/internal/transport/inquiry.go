@@ -24,9 +24,9 @@ import (
 // 6 kB.
 
 const (
-	// InquiryTimeout is the timeout of an inquiry before the node has measured its connection. It
-	// is long enough for concurrent handshakes with all coordinators at 64 kbit/s with a round trip
-	// of 1.5 s.
+	// InquiryTimeout is the timeout for an inquiry (a call without a client certificate). It
+	// applies until the node has measured its connection. It allows for concurrent handshakes with
+	// all coordinators over a 64 kbit/s link with a round-trip time of 1.5 s.
 	InquiryTimeout = 30 * time.Second
 	// InquiryDial is the part of InquiryTimeout that is allowed for opening the TCP connection.
 	InquiryDial = 5 * time.Second
@@ -36,8 +36,8 @@ const (
 
 	HandshakeBytes = 6000
 	// These constants limit the traffic of failed inquiries (calls without a client certificate).
-	// The first freeInquiryBytes cause no delay. Each further byte delays the next inquiry by
-	// inquiryPausePerByte, which limits the traffic to 0.4 MB a day.
+	// The first 300 kB (freeInquiryBytes) cause no delay. Each further byte delays the next inquiry
+	// by inquiryPausePerByte. This limits the traffic to 0.4 MB a day.
 	freeInquiryBytes    = 300_000
 	inquiryPausePerByte = 200 * time.Millisecond
 )
@@ -48,7 +48,7 @@ type Backoff struct {
 	next time.Time
 	wait time.Duration
 	// `paid` is the earliest time at which the traffic limit allows another call without a client
-	// certificate. AddTraffic makes it later for each byte transferred.
+	// certificate. AddTraffic postpones this time in proportion to the bytes transferred.
 	paid time.Time
 }
 
@@ -56,11 +56,11 @@ type Backoff struct {
 func (p *Backoff) IsDue() bool { return !time.Now().Before(p.next) }
 
 // Postpone schedules the next inquiry (a call without a client certificate), and returns the delay
-// until then. The delay starts at `first` and doubles with each call.
+// until then. The delay starts at `first`, and doubles each time that Postpone is called.
 //
-// `reached` is false if no coordinator could be contacted. Such a failure causes almost no traffic,
-// so the delay stops growing at offlineInquiryPause. This lets the node reconnect promptly after a
-// long outage.
+// `reached` is false if no coordinator could be contacted. A failed connection causes almost no
+// traffic, so in that case the delay stops growing once it reaches offlineInquiryPause. This lets
+// the node reconnect promptly after a long outage.
 func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
 	longest := maxInquiryPause
 	if !reached {
@@ -88,8 +88,8 @@ func (p *Backoff) AddTraffic(bytes int) {
 	}
 }
 
-// InquireAll calls ask for all addresses concurrently and yields the results as they arrive.
-// Breaking out of the loop cancels the remaining calls.
+// InquireAll runs the `ask` callback for all addresses concurrently, and yields the results as they
+// arrive. Breaking out of the loop cancels the remaining calls.
 func InquireAll[T any](
 	ctx context.Context, addresses []string, ask func(ctx context.Context, address string) T,
 ) iter.Seq[T] {

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// forever is the `probeFor` value that lets link.call send liveness probes for the whole duration
-// of a call.
+// `forever` can be passed to link.call as the `probeFor` argument. Liveness probes then continue
+// until the call ends.
 const forever = time.Duration(math.MaxInt64)
 
 // watchdog cancels a call if its coordinator stops responding or the call makes no progress.
@@ -35,9 +35,9 @@ type watchdog struct {
 	stalled  string // error message to use on timeout
 }
 
-// call runs f, and cancels it if the coordinator stops responding or f makes no progress. f must
-// either return or report progress with watchdog.expect before the timeout `within` expires.
-// Liveness probes stop once the call has lasted for the duration `probeFor`.
+// call runs f, and cancels it if the coordinator stops responding or f makes no progress. `within`
+// is the time that f has to return or to report progress by calling watchdog.expect. `probeFor` is
+// how long liveness probes are sent, counted from the start of the call.
 func (l *link) call(
 	ctx context.Context, within, probeFor time.Duration, f func(context.Context, *watchdog) error,
 ) error {
@@ -61,8 +61,8 @@ func (l *link) call(
 	}
 }
 
-// expect records that the call has made progress, and starts a new timeout of length `within`.
-// `stalled` is the error message to use if that timeout expires.
+// expect records that the call has made progress, and restarts the timeout. `within` is the length
+// of the new timeout. `stalled` is the error message to use if it expires.
 func (w *watchdog) expect(within time.Duration, stalled string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,9 +77,9 @@ func (w *watchdog) run(ctx context.Context) error {
 		if silent && len(w.link.client.Addresses()) > 1 {
 			return errSilent
 		}
-		// At this point, `silent` can be true only if there is no other coordinator to fail over
-		// to. In that case, skip the progress timeout, and wait until the liveness probe succeeds
-		// or closes the connection.
+		// Skip the progress timeout if the coordinator has stopped responding (`silent`). There is
+		// then no other coordinator to fail over to, or the function would already have returned.
+		// Keep waiting until the liveness probe succeeds or closes the connection.
 		if !silent {
 			left, err := w.checkProgress()
 			if err != nil {
@@ -117,9 +117,9 @@ func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 }
 
 // checkProgress returns the time left until the call times out, or an error if it has timed out.
-// Data that arrives on the connection extends the timeout, since the response may be large or
-// queued behind a download. A small amount of data does not extend it, because that could come from
-// handshakes and liveness probes alone.
+// The timeout is extended while enough data arrives on the connection, because the response may be
+// large or queued behind a download. A small amount of data is not enough, because handshakes and
+// liveness probes alone could account for it.
 func (w *watchdog) checkProgress() (left time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

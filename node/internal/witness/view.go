@@ -42,9 +42,9 @@ func (v *view) advance(k audit.KeptHead) {
 	}
 }
 
-// acceptUnproved accepts a log head from a coordinator that may be too old to provide a consistency
-// proof. It returns an error instead if the node knows that the coordinators support such proofs,
-// or if it has seen a fork.
+// acceptUnproved accepts a log head without a consistency proof, because coordinators that run an
+// old version of choir cannot provide one. It returns an error if the node knows that the
+// coordinators support such proofs, or if the node has seen a fork.
 func (v *view) acceptUnproved(k audit.KeptHead) error {
 	if v.Proves || len(v.Fork) > 0 {
 		return errNoProofs
@@ -55,9 +55,9 @@ func (v *view) acceptUnproved(k audit.KeptHead) error {
 	return nil
 }
 
-// accept verifies the log head in a coordinator's reply and stores it as the newest head. The
-// caller may pass a second head (`offered`). accept then also checks that the reply's log is a
-// continuation of that second head's log.
+// accept verifies the log head in a coordinator's reply and stores it as the newest head. `offered`
+// is an optional second log head. If it is not nil, accept also checks that the log in the reply is
+// a continuation of the log that `offered` describes.
 func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) error {
 	h, err := audit.DecodeHead(reply.Head)
 	if err != nil {

@@ -86,7 +86,7 @@ func verifyDigest(f io.ReaderAt, want []byte) error {
 	return nil
 }
 
-// progressWriter reports the number of bytes written to a progress meter.
+// progressWriter counts the bytes that are written to w, and shows the count on a progress meter.
 type progressWriter struct {
 	w     io.Writer
 	meter *cli.Meter

@@ -43,8 +43,8 @@ type Pushed struct {
 }
 
 // maxSetBytes returns the maximum total size of the validation and public data sets in bytes. Image
-// data sets are sent separately from the job and have a higher limit. It is high enough for the
-// largest permitted number of images, without lossy compression.
+// data sets are sent separately from the job, so their limit is higher. That limit is enough for
+// the largest permitted number of images, even without lossy compression.
 func (p *Pushed) maxSetBytes() int {
 	if p.Model.Schema.ImageInput() != "" && !p.olderProtocol {
 		return rpc.MaxPushedSets
@@ -52,9 +52,9 @@ func (p *Pushed) maxSetBytes() int {
 	return maxSetBytes(p.Model.Schema.Encode())
 }
 
-// Job returns the encoded model file and a request for a job that releases the model without
-// training it. The job name is derived from the contents of the push, so repeating a push gives the
-// same name. All other settings have the same defaults as in a job file.
+// Job returns the encoded model file, and a request for a job that releases the model without
+// training it. The job's name is a hash of the model and its push options, so repeating a push
+// gives the same name. Settings that p does not specify have the same defaults as in a job file.
 func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if file, err = p.Model.Encode(); err != nil {
 		return nil, nil, err
@@ -62,8 +62,8 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
 	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.olderProtocol)
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
-	// The secure aggregation settings are hashed into the job name. Pushing the same model again
-	// with secure aggregation therefore creates a new job.
+	// The secure aggregation settings are hashed into the job name. A push with secure aggregation
+	// therefore creates a new job, even if the same model was already pushed without it.
 	masks := ""
 	if m := p.Masks; m.On {
 		j.Privacy.Updates, j.Privacy.HideAmong = mechanism.Masked, m.HideAmong
@@ -92,8 +92,9 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	return req, file, nil
 }
 
-// studentSuffix returns the student settings to hash into the job name, so that pushes with
-// different students get different names. It returns nil for the default student.
+// studentSuffix encodes the settings of the student model. The result is hashed into the job name,
+// so that pushes with different students get different job names. It is nil for the default
+// student.
 func (p *Pushed) studentSuffix(public []byte) []byte {
 	student, _ := json.Marshal(p.Student) // cannot fail: only numbers and strings
 	if string(student) == "{}" && p.StudentEpochs == 0 && public == nil {

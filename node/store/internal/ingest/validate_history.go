@@ -24,8 +24,8 @@ const (
 	historyRows = 12_000
 	// If the recent imports have fewer than minHistoryRows rows, older imports are sampled too.
 	minHistoryRows = 1000
-	// When rows arrive one at a time, each is validated together with the preceding recentRows
-	// rows.
+	// recentRows applies when rows arrive one at a time. Each new row is validated together with
+	// this many preceding rows.
 	recentRows = 8
 
 	// warningLife is how long a table shows a validation warning. It is long enough for someone who
@@ -88,10 +88,10 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 // sampleBlocks chooses a sample of blocks from the newest imports, and returns them by import ID.
 // Validation compares new rows with this sample.
 //
-// The sample is spread over all rows of an import, because a file may be sorted. Imports that
-// collect batches or feedback keep growing, so only their newest rows are used. If the node owner
-// has confirmed the unusual values in a sampled import, that import's last block is always
-// included.
+// A file may be sorted, so the sample is spread over all rows of its import. An import that
+// collects batches or feedback keeps growing, so only its newest rows are sampled. The node owner
+// may have confirmed that an import's unusual values are correct. If such an import is sampled, its
+// last block is always included.
 func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 	of := map[string][]*engine.Block{}
 	for _, b := range st.Blocks {
@@ -113,9 +113,9 @@ func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 		}
 		newest = append(newest, r)
 	}
-	// Sample blocks at regular intervals. The interval limits the number of sampled blocks as well
-	// as the number of sampled rows. Both limits are needed, because a block of wide rows holds
-	// fewer rows but takes just as long to read.
+	// Sample blocks at regular intervals. Choose the interval so that it limits both the number of
+	// rows and the number of blocks in the sample. A limit on rows alone is not enough: if rows are
+	// wide, a block holds fewer of them but takes just as long to read.
 	every := max(1, rows/historyRows, blocks/(2*historyImports))
 	sample, n := map[string][]*engine.Block{}, 0
 	for _, r := range newest {
@@ -140,9 +140,9 @@ func isConfirmed(r *engine.ImportRecord) bool {
 
 // newestTime returns the latest timestamp in the table's last block, or zero if there is none.
 //
-// The second result is true if the table seems to receive daily data, as opposed to monthly data.
-// That is the case if another timestamp lies between one day and about three weeks from the latest
-// one. Only the last block of the table and the last block of each recent import are searched.
+// `daily` is true if the table seems to receive data daily rather than monthly. The test is whether
+// another timestamp differs from the latest one by at least a day but less than about three weeks.
+// The search covers only the last block of the table and of each recent import.
 func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 	blocks := sn.State().InOrder()
 	if len(blocks) == 0 {
@@ -154,8 +154,8 @@ func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 		return newest, false
 	}
 	newest = slices.MaxFunc(times, time.Time.Compare)
-	// Count 23 hours as a full day, because the day on which daylight saving time starts is that
-	// short.
+	// Count 23 hours as a full day, because a day has only 23 hours when daylight saving time
+	// starts.
 	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour
 	otherDay := func(t time.Time) bool {
 		apart := newest.Sub(t).Abs()

@@ -74,10 +74,10 @@ func (n Node) Expire(
 	return all, errors.Join(failed, n.Policy.SaveExpiry(state))
 }
 
-// unknownKeepTable looks for a possible misspelling of a table's name in the retention settings
-// (Keep.Tables). It returns a name from the settings that matches no table and has a longer
-// retention period than the default. It returns "" if there is no such name, or if the table `of`
-// has its own setting.
+// unknownKeepTable looks for a misspelt table name in the retention settings (Keep.Tables). It
+// returns a configured name that matches no table and whose retention period is longer than the
+// default. It returns "" if there is no such name. It also returns "" if the table being checked
+// (`of`) has its own retention setting.
 func unknownKeepTable(k *table.Keep, of string, exists func(string) bool) string {
 	if _, own := k.Tables[of]; own {
 		return ""
@@ -174,9 +174,10 @@ func (e *tableSweep) count(pass *table.RowPass) error {
 }
 
 // release decides which expired rows to destroy now. It returns a cutoff time for the rows to
-// destroy, or forget.Never to destroy none. If the deletion looks like a mistake, it is postponed
-// and the delay is recorded in e.hold. An example is a deletion that would remove most of the
-// table.
+// destroy, or forget.Never to destroy none.
+//
+// A deletion may look like a mistake, for example because it would remove most of the table. Such a
+// deletion is postponed, and the delay is recorded in e.hold.
 func (e *tableSweep) release(cutoff int64) int64 {
 	if e.due == 0 || e.how.Confirm {
 		e.hold = (forget.Hold{})
@@ -196,7 +197,7 @@ func (e *tableSweep) release(cutoff int64) int64 {
 	return upTo
 }
 
-// why explains why expired rows are hidden but not destroyed yet.
+// why returns a message that explains why expired rows are only hidden, and not destroyed yet.
 func (e *tableSweep) why() string {
 	const hint = "; check the keep setting and the clock. If both are correct, run choir data " +
 		"expire --yes to destroy the rows now. Otherwise correct the setting or the clock, and the " +
@@ -221,10 +222,10 @@ func (e *tableSweep) why() string {
 		"choir data expire --yes"
 }
 
-// RecoverClock resets the node's confirmed time to the time of the oldest import, if the stored
-// value was lost. The confirmed time decides which expired rows may be destroyed (see
-// forget.Clock). Without this reset, the node would trust the machine's clock, even if that clock
-// had just jumped.
+// RecoverClock does nothing unless the node has lost its stored confirmed time, which decides which
+// expired rows may be destroyed (see forget.Clock). It then resets the confirmed time to the time
+// of the oldest import. Without this reset, the node would trust the machine's clock, even if that
+// clock had just jumped.
 func (n Node) RecoverClock() {
 	if !n.Policy.ClockLost() {
 		return

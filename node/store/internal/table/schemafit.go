@@ -56,10 +56,10 @@ func growingMisfit(own, job *schemas.Schema) string {
 	return rowDifference(own, job, "job")
 }
 
-// mayBeAbsent reports whether a job can use a table that lacks column c, by treating the column's
-// value as missing in every row. This is possible for optional numeric, category, boolean and text
-// columns. The table must have the job's id and time columns, because they group and order rows for
-// history columns and for privacy.
+// mayBeAbsent reports whether a job can use a table that lacks the job's column c. The column's
+// value is then treated as missing in every row. Only optional numeric, category, boolean and text
+// columns may be absent. Id and time columns may not, because history columns and privacy
+// protection need them to group and order rows.
 func mayBeAbsent(c *schemas.Column) bool {
 	return !c.Required &&
 		slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Category, schemas.Boolean,

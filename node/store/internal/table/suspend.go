@@ -51,9 +51,9 @@ func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombsto
 	})
 }
 
-// orStillSuspended returns a predicate that selects the rows to hide. Normally that is the given
-// predicate. If Policy.Suspend was last called with `keep` set to true, the result also selects the
-// rows that are already hidden as suspended.
+// orStillSuspended returns a predicate that selects the rows to hide. Normally it returns `hidden`
+// unchanged. If the last call of Policy.Suspend asked to keep earlier suspensions, the result also
+// selects the rows that are already hidden because of a suspension.
 func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	if !t.policy.keepSuspended.Load() {
 		return hidden
@@ -73,8 +73,9 @@ func (t *Table) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 	return func(schemas.Row) bool { return false }
 }
 
-// hideSuspended runs under the edit lock before a transaction commits. It hides the new rows of
-// suspended owners, and unhides restored rows whose suspension has ended since the backup.
+// hideSuspended hides the transaction's new rows if their owners are suspended. When a backup is
+// restored, it also unhides rows whose suspension has ended since the backup was made. It runs
+// before the transaction commits, while the edit lock is held.
 func (tx *Tx) hideSuspended() error {
 	owners := *tx.table.policy.suspended.Load()
 	if len(owners) == 0 && !tx.restore || tx.Schema() == nil {

@@ -57,8 +57,8 @@ func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 				return r
 			}
 		}
-		// No such attempt was collected, because the record belongs to another job. Return a dummy
-		// value, so that changes to it have no effect.
+		// The audit record belongs to another job, so its attempt is not in the list. Return a
+		// dummy attempt, which the caller can modify without any effect.
 		return &roundAttempt{}
 	}
 	maskings := auditreport.Maskings{}
